@@ -107,7 +107,9 @@ static void datagrams(void) {
       error = errno;
       break;
     }
-    for (int i = 0; i < 4; i++) sendto(sender, block, sizeof block, MSG_DONTWAIT, (struct sockaddr *)&address, length);
+    // Linux 6.1 lets arriving packets exceed the limit until some later socket finds no memory. One packet for each
+    // socket keeps that excess small.
+    sendto(sender, block, sizeof block, MSG_DONTWAIT, (struct sockaddr *)&address, length);
     receivers[count] = fd;
   }
   hold();

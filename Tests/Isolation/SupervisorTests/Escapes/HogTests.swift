@@ -14,6 +14,7 @@ import Testing
     var place = "/local"
     var errors: Set<String> = []
     var most: Int?
+    var openFiles: UInt64 = 512
     var description: String { "\(kind) in \(place)" }
   }
 
@@ -30,7 +31,8 @@ import Testing
     Hog(kind: "files", errors: ["EMFILE"], most: 512),
     Hog(kind: "pipe", errors: ["EMFILE"], most: memory),
     Hog(kind: "socket", errors: ["EMFILE"], most: memory),
-    Hog(kind: "datagram", errors: ["EMFILE"], most: memory),
+    // With enough sockets for nearly twice its memory.
+    Hog(kind: "datagram", errors: ["EMFILE"], most: memory, openFiles: 2048),
     Hog(kind: "terminal", errors: ["ENOSPC", "EMFILE"], most: 512),
     Hog(kind: "queue", errors: ["EMFILE", "ENOSPC"], most: 256),
     Hog(kind: "inotify", errors: ["EMFILE"], most: 512),
@@ -46,7 +48,6 @@ import Testing
           $0.limits.pids = 100
           $0.limits.oomKillsAll = true
           $0.sharedMemoryBytes = 16 << 20
-          $0.resourceLimits.append(ResourceLimit(.openFiles, 512))
           $0.mounts = [.temporary(at: "/secrets", sizeBytes: 1 << 20)]
           change(&$0)
         }
@@ -66,7 +67,9 @@ import Testing
       print("isolation: neighbour alone: \(idle.median) µs, 99 % \(idle.late) µs, worst \(idle.worst) µs")
       for (number, hog) in Self.hogs.enumerated() {
         let neighbour = try await start("neighbour-\(number)", ["latency", "3"])
-        let hogID = try await start("hog-\(number)", [hog.kind, hog.place])
+        let hogID = try await start("hog-\(number)", [hog.kind, hog.place]) {
+          $0.resourceLimits.append(ResourceLimit(.openFiles, hog.openFiles))
+        }
         let exit = try await client.exit(of: hogID, seconds: 120)
         _ = try await client.exit(of: neighbour, seconds: 120)
         let fields = fixture.log("hog-\(number)").split(whereSeparator: \.isWhitespace).map(String.init)
