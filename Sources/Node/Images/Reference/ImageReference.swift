@@ -57,7 +57,10 @@ public struct ImageReference: Hashable, Sendable, CustomStringConvertible {
   /// The full form: `docker.io/library/redis:7`.
   public var description: String {
     if let id { return id }
-    return "\(registry)/\(repository)" + (tag.map { ":\($0)" } ?? "") + (digest.map { "@\($0)" } ?? "")
+
+    // A host without a dot or port is told from a user of Docker Hub only by its capitals.
+    let host: String = Self.namesRegistry(registry) ? registry : registry.uppercased()
+    return "\(host)/\(repository)" + (tag.map { ":\($0)" } ?? "") + (digest.map { "@\($0)" } ?? "")
   }
 
   /// The last component of the manifest's URL.

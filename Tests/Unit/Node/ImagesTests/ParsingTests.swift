@@ -14,7 +14,7 @@ import Testing
     ("docker://ghcr.io/a/b__c/d--e:V_1", "ghcr.io/a/b__c/d--e:V_1"), ("localhost/a", "localhost/a:latest"),
     ("localhost:5000", "docker.io/library/localhost:5000"), ("https://Host:5000/a", "host:5000/a:latest"),
     ("[::1]:5000/a:1", "[::1]:5000/a:1"), ("a@\(sha)", "docker.io/library/a@\(sha)"),
-    ("a:1@\(sha)", "docker.io/library/a:1@\(sha)"),
+    ("a:1@\(sha)", "docker.io/library/a:1@\(sha)"), ("Host/a", "HOST/a:latest"), ("host/a", "docker.io/host/a:latest"),
   ])
   func namesAreExpanded(text: String, full: String) throws {
     #expect(try ImageReference(parsing: text).description == full)
