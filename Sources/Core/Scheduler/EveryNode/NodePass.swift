@@ -125,7 +125,10 @@ struct NodePass {
     // Nothing waits for a full node once another with the same value has taken the instance.
     let stillWanted: [Int32] = counts.exhaustedSlots.filter { distinctObstacle(on: Int($0), &plan) == nil }
     counts.exhaustedSlots = stillWanted
-    finish(&plan, runsNowhere: occupied.count == leaving + keptBehind && placed.isEmpty)
+
+    // Nodes that are only passed over hold no deployment up, and the job's health names them itself.
+    let withoutVersion: Int = leaving > 0 ? leaving + keptBehind : 0
+    finish(&plan, runsNowhere: occupied.count == withoutVersion && placed.isEmpty)
   }
 
   /// How many nodes could take the group, capacity aside.
