@@ -38,9 +38,9 @@ struct SystemRollout {
     var canaryNodes: Int = 0
 
     /// Whether the group's part of the deployment is done.
-    /// - Parameter isQueued: whether some node lacks the capacity for it. Such nodes are not waited for, unless there is no other.
-    func completes(_ state: DeploymentState, isQueued: Bool) -> Bool {
-      let isUntried: Bool = nodes == 0 && isQueued
+    /// - Parameter awaitsNode: whether a node that suits it is full or away. Such nodes are not waited for, unless there is no other.
+    func completes(_ state: DeploymentState, awaitsNode: Bool) -> Bool {
+      let isUntried: Bool = nodes == 0 && awaitsNode
       return outdated == 0 && state.healthyAllocs >= nodes && !state.awaitsPromotion && !isUntried
     }
   }
@@ -183,7 +183,8 @@ extension SchedulingRun {
     limitCanaries(of: known, to: rollouts)
 
     let isDone: Bool = known.taskGroups.allSatisfy { name, state in
-      rollouts[name]?.completes(state, isQueued: failed[name] != nil) ?? true
+      let awaitsNode: Bool = failed[name] != nil || waits[name].contains(where: \.isOfAbsentNode)
+      return rollouts[name]?.completes(state, awaitsNode: awaitsNode) ?? true
     }
     guard known.status == .running, isDone else { return }
     plan.deploymentUpdates.append(DeploymentStatusChange(known.id, .successful, "Deployment completed successfully"))
@@ -197,6 +198,17 @@ extension SchedulingRun {
 
       limited.taskGroups[name]?.desiredCanaries = nodes
       plan.deployment = limited
+    }
+  }
+}
+
+extension WaitReason {
+  /// A node that suits the group is silent, down, draining or ineligible.
+  fileprivate var isOfAbsentNode: Bool {
+    switch self {
+    case .disconnected: true
+    case .constraints(let shortage): !shortage.closedNodes.isEmpty
+    default: false
     }
   }
 }

@@ -60,6 +60,28 @@ import Testing
     #expect(cluster.deployment("web")?.status == .successful)
   }
 
+  @Test(arguments: ["", #"disconnect { lost_after = "1h" }"#])
+  func aSystemDeploymentDoesNotSucceedBecauseItsOnlyNodeHasGone(disconnect: String) throws {
+    var cluster = PlayedCluster.batch(nodes: 1)
+    var file = Jobfile(id: "web", type: "system")
+    file.group = disconnect
+    try cluster.submit(file)
+    cluster.run(for: .minutes(1))
+    let node = try #require(cluster.running("web").first).nodeID
+
+    file.task = "env { V = 2 }"
+    try cluster.submit(file)
+    cluster.run(for: .seconds(2))
+    cluster.disconnect(node)
+    cluster.run(for: .minutes(20))
+    #expect(cluster.deployment("web")?.status == .running)
+
+    cluster.reconnect(node)
+    cluster.run(for: .minutes(2))
+    #expect(cluster.deployment("web")?.status == .successful)
+    #expect(new(cluster).map(\.deploymentStatus?.healthy) == [true])
+  }
+
   @Test func whatWasHealthyAndIsLostDoesNotCountForTheRest() throws {
     var (cluster, job) = cluster()
     cluster.register(next(job))
