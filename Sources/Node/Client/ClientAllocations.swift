@@ -96,9 +96,8 @@ extension Client {
     unreadable.remove(allocation.id)
     if await hasLostDisk(allocation, context) { return abandon(allocation) }
 
-    // It has ended since the snapshot that was restored. The report of that may still arrive, and would hide a second run.
-    let isGone: Bool = allocation.clientStatus == .running && unexplained[allocation.id] == nil
-    if isRolledBack, isGone { return abandon(allocation) }
+    let isAbsent: Bool = unexplained[allocation.id] == nil
+    if isAbsent, allocation.hasEndedSinceSnapshot(isRolledBack: isRolledBack) { return abandon(allocation) }
 
     let tasks = unexplained.removeValue(forKey: allocation.id) ?? []
     do throws(ClientError) {

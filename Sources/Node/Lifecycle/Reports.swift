@@ -35,6 +35,10 @@ extension Allocation {
   /// Whether the servers count on data that its tasks have written.
   package var hasUsedItsDisk: Bool { diskOrder?.action == .use && taskStates.values.contains { !$0.startedAt.isZero } }
 
+  /// Whether one that its node has nothing of has ended there since the snapshot that was restored. The report of that may still
+  /// arrive, and would hide a second run.
+  package func hasEndedSinceSnapshot(isRolledBack: Bool) -> Bool { isRolledBack && clientStatus == .running }
+
   /// The report of a node that has nothing of the allocation and will not start it. One that is still wanted is lost, and so
   /// replaced at once.
   package var reportOfAbsence: AllocationClientUpdate {

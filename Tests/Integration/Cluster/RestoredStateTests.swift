@@ -39,6 +39,24 @@ import Testing
     }
   }
 
+  @Test func whatTheClientHasForgottenSinceIsLostAndReplaced() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await Agent.development(scratch)
+      try await agent.submit("web", shellJob("web", script: "exec sleep 1001"))
+      let first = try await agent.allocation(of: "web", being: "running")
+      let saved = try await save(agent, as: "serving")
+      try await agent.stop("web")
+      try await until("the client has forgotten it") {
+        try await agent.request(.get, "/v1/client/allocation/\(first.id)/gc").status == .notFound
+      }
+
+      try await agent.succeeds("operator", "snapshot", "restore", saved)
+      _ = try await agent.allocation(of: "web", "is lost") { $0.id == first.id && $0.status == "lost" }
+      _ = try await agent.allocation(of: "web", "is replaced") { $0.id != first.id && $0.status == "running" }
+      try await runs(["1001"], agent)
+    }
+  }
+
   @Test func aServiceThatWasUpdatedSinceGoesBackAlsoUnderAnotherAgent() async throws {
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .both)

@@ -137,7 +137,7 @@ final class SimulatedAgent {
   }
 
   private func add(_ allocation: Allocation, isRolledBack: Bool) {
-    let hasEnded: Bool = isRolledBack && allocation.clientStatus == .running
+    let hasEnded: Bool = allocation.hasEndedSinceSnapshot(isRolledBack: isRolledBack)
     guard allocation.desiredStatus == .run, !allocation.hasUsedItsDisk, !hasEnded else {
       return report(allocation.reportOfAbsence)
     }
