@@ -36,6 +36,7 @@ ANNOUNCE_SHUTDOWN: str = r"""
 """
 # systemd's default for stopping a unit.
 STOP_TIMEOUT_SECONDS: int = 90
+GO_PANIC_STATUS: int = 2
 
 
 def _ip(*commands: str, prefix: tuple[str, ...] = ()) -> None:
@@ -49,6 +50,10 @@ def create_bridge() -> None:
 
 class AgentExit(RuntimeError):
     """An agent has ended by itself."""
+
+
+class AgentPanic(AgentExit):
+    """A Go program has ended with a panic."""
 
 
 class Machine:
@@ -137,8 +142,9 @@ class Machine:
         """Raises if the agent has exited without being killed."""
         agent = self._agent
         if agent and agent.poll() is not None and agent is self._agent:
-            log = self._log.read_text(errors="replace")[-2000:]
-            raise AgentExit(f"the agent of {self.name} exited with status {agent.returncode}:\n{log}")
+            log = self._log.read_text(errors="replace")
+            kind = AgentPanic if agent.returncode == GO_PANIC_STATUS and "\npanic: " in log else AgentExit
+            raise kind(f"the agent of {self.name} exited with status {agent.returncode}:\n{log[-2000:]}")
 
     def pause(self) -> None:
         self.is_paused = True

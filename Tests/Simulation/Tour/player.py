@@ -16,7 +16,7 @@ from cluster import Cluster  # noqa: E402
 from commands import NODE_COMMANDS, Commands, parse_jobs  # noqa: E402
 from faults import Faults  # noqa: E402
 from history import History, Record  # noqa: E402
-from machine import AgentExit  # noqa: E402
+from machine import AgentPanic  # noqa: E402
 from observer import Observer  # noqa: E402
 from threads import spawn, supervise  # noqa: E402
 from witness import Witness  # noqa: E402
@@ -104,7 +104,7 @@ def main() -> int:
         history.copy_to(results / history.path.name)
 
         # Some scenarios make Nomad panic. That is a finding about the peer, like its broken promises.
-        if not (options.nomad and isinstance(error, AgentExit)):
+        if not isinstance(error, AgentPanic):
             raise
         print(f"  {error}")
         return BROKEN_PROMISE
