@@ -10,6 +10,8 @@ import time
 from agents import Agent, argument_parser, busybox_job, enter_namespaces, figure, running_agent
 
 ROUNDS: int = 15
+# An agent's first tasks compare the host with its snapshot, which can outlast the recording.
+WARM_UP: int = 3
 FIRST: str = "exit_accept4"
 # Each step ends with the next event of its kind.
 STEPS: dict[str, str] = {
@@ -46,6 +48,10 @@ def main() -> None:
     arguments = argument_parser(__doc__).parse_args()
     enter_namespaces()
     with running_agent(arguments.programs / "serai") as agent:
+        for number in range(WARM_UP):
+            agent.register(busybox_job(f"first-{number}", ["true"]))
+            agent.wait_for_allocations(f"first-{number}", "Complete", 1)
+
         rounds = [one_start(agent, f"start-{number}") for number in range(ROUNDS)]
     print("| step | ms |\n|---|---|")
     for what, times in zip(STEPS.values(), zip(*rounds, strict=True), strict=True):
