@@ -69,7 +69,6 @@ extension NodePass {
         outdated.append(allocation)
       } else {
         closed.insert(slot)
-        keptBehind += 1
         updates.ignore += 1
       }
     } else {

@@ -36,8 +36,6 @@ struct NodePass {
   /// Allocations that are replaced on request, by a standby on their node.
   var restarted: [Shared<StoredAllocation>] = []
   var excluded: ExcludedAllocations = .init()
-  /// How many nodes keep an earlier version, because they cannot take this one.
-  var keptBehind: Int = 0
   /// The nodes on which the group was failing before this version. They get it too, but the rollout does not wait for them.
   var leftOut: Set<Int> = []
   var verdicts: [UInt64: Bool] = [:]
@@ -126,9 +124,10 @@ struct NodePass {
     let stillWanted: [Int32] = counts.exhaustedSlots.filter { distinctObstacle(on: Int($0), &plan) == nil }
     counts.exhaustedSlots = stillWanted
 
-    // Nodes that are only passed over hold no deployment up, and the job's health names them itself.
-    let withoutVersion: Int = leaving > 0 ? leaving + keptBehind : 0
-    finish(&plan, runsNowhere: occupied.count == withoutVersion && placed.isEmpty)
+    // Closed nodes prove nothing, so a rollout that has begun waits for another. Before that, the job's health names them.
+    let hasBegun: Bool = leaving > 0 || isDeployed && rollout?.state != nil
+    let counted: Set<Int> = hasBegun ? occupied.subtracting(closed) : occupied
+    finish(&plan, runsNowhere: counted.isEmpty && placed.isEmpty)
   }
 
   /// How many nodes could take the group, capacity aside.

@@ -60,11 +60,13 @@ import Testing
     #expect(cluster.deployment("web")?.status == .successful)
   }
 
-  @Test(arguments: ["", #"disconnect { lost_after = "1h" }"#])
-  func aSystemDeploymentDoesNotSucceedBecauseItsOnlyNodeHasGone(disconnect: String) throws {
+  enum Absence: CaseIterable { case lost, disconnected, drained }
+
+  @Test(arguments: Absence.allCases)
+  func aSystemDeploymentDoesNotSucceedBecauseItsOnlyNodeHasGone(absence: Absence) throws {
     var cluster = PlayedCluster.batch(nodes: 1)
     var file = Jobfile(id: "web", type: "system")
-    file.group = disconnect
+    if absence == .disconnected { file.group = #"disconnect { lost_after = "1h" }"# }
     try cluster.submit(file)
     cluster.run(for: .minutes(1))
     let node = try #require(cluster.running("web").first).nodeID
@@ -72,11 +74,17 @@ import Testing
     file.task = "env { V = 2 }"
     try cluster.submit(file)
     cluster.run(for: .seconds(2))
-    cluster.disconnect(node)
+
+    var drain = NodeDrainUpdate()
+    drain.node = node
+    drain.strategy = DrainStrategy()
+    if absence == .drained { cluster.propose(.nodeDrainUpdate(drain)) } else { cluster.disconnect(node) }
     cluster.run(for: .minutes(20))
+    #expect(cluster.running("web").isEmpty || absence == .disconnected)
     #expect(cluster.deployment("web")?.status == .running)
 
-    cluster.reconnect(node)
+    (drain.strategy, drain.markEligible, drain.evaluations) = (nil, true, cluster.systemEvaluations())
+    if absence == .drained { cluster.propose(.nodeDrainUpdate(drain)) } else { cluster.reconnect(node) }
     cluster.run(for: .minutes(2))
     #expect(cluster.deployment("web")?.status == .successful)
     #expect(new(cluster).map(\.deploymentStatus?.healthy) == [true])
