@@ -418,7 +418,7 @@ let testPrograms: [Target] = [
     swiftSettings: strict),
   .executableTarget(
     name: "serai-scheduler-bench",
-    dependencies: ["Replica", "Raft", "Scheduler", "State", "Storage", "Model", "Codec"],
+    dependencies: ["PlanValidation", "Replica", "Raft", "Scheduler", "State", "Storage", "Model", "Codec"],
     path: "Tests/Benchmarks/serai-scheduler-bench", swiftSettings: strict),
 ]
 

@@ -30,6 +30,9 @@ struct Booking: Equatable {
     sharesWith = placement.isStandby && startsAfter.contains(placement.previous) ? placement.previous : nil
   }
 
+  /// The allocations whose resources it takes as soon as they have ended.
+  var awaited: [Identifier] { startsAfter.filter { $0 != sharesWith } }
+
   var amounts: [Resource: Int] {
     var amounts: [Resource: Int] = [
       .cpu: Int(demand.cpu), .memory: Int(demand.memory), .disk: Int(demand.disk), .allocations: 1,

@@ -15,6 +15,7 @@ public struct PlanValidator {
   private let state: StateReader
   private let key: JobKey
   private let stopped: Set<Identifier>
+  private let released: Set<Identifier>
   /// By node, the allocations that the plan creates or resizes, as they will be.
   private var bookings: [Identifier: [Booking]] = [:]
 
@@ -34,6 +35,7 @@ public struct PlanValidator {
     self.state = state
     key = JobKey(plan.namespace, plan.jobID)
     stopped = Set(plan.changes.lazy.filter { ($0.desiredStatus ?? .run) != .run }.map(\.id))
+    released = Set(plan.changes.lazy.filter(\.releasesStandby).map(\.id))
   }
 
   // MARK: What the plan adds
@@ -98,12 +100,26 @@ public struct PlanValidator {
     // A cancelled standby has never run, so its resources are free at once.
     let kept = present.filter { !changed.contains($0.id) && !($0.isStandby && stopped.contains($0.id)) }
 
-    let before = NodeLoad(present.map { Booking($0) }, stopping: stopping.contains)
-    let after = NodeLoad(kept.map { Booking($0) } + added) { stopping.contains($0) || stopped.contains($0) }
+    let old = present.map { Booking($0) }
+    var new = kept.map { Booking($0) } + added
+    for position in new.indices where released.contains(new[position].id) { new[position].sharesWith = nil }
 
-    return after.resources.compactMap { resource -> String? in
-      let capacity = resource.capacity(on: node) - (resource == .disk ? diskKeptByOtherJobs(on: node) : 0)
-      guard after[resource] > max(capacity, before[resource]) else { return nil }
+    let diskTotal = Int(columns.diskTotal[slot])
+    let before = NodeLoad(old, stopping: stopping.contains)
+    let after = NodeLoad(new) { stopping.contains($0) || stopped.contains($0) }
+    if let problem = overbooking(from: before, to: after, on: node, diskTotal: diskTotal) { return problem }
+
+    // What one allocation waits for is not free for another that starts at once.
+    guard new.contains(where: { stopping.contains($0.id) || stopped.contains($0.id) }) else { return nil }
+    return overbooking(from: NodeLoad(ofStarted: old), to: NodeLoad(ofStarted: new), on: node, diskTotal: diskTotal)
+  }
+
+  /// - Parameter diskTotal: the MB that no job keeps. Only a load beyond them needs a look at the node's ended allocations.
+  private func overbooking(from before: NodeLoad, to after: NodeLoad, on node: Node, diskTotal: Int) -> String? {
+    after.resources.filter { after[$0] > before[$0] }.compactMap { resource -> String? in
+      let needsKeptDisks = resource == .disk && after[resource] > diskTotal
+      let capacity = resource.capacity(on: node) - (needsKeptDisks ? diskKeptByOtherJobs(on: node) : 0)
+      guard after[resource] > capacity else { return nil }
       return "it overbooks \(resource) on node \"\(node.name)\" (\(after[resource]) of \(capacity))"
     }.min()
   }

@@ -100,6 +100,41 @@ import Testing
     #expect(problem(release) == "")
   }
 
+  @Test(arguments: Exclusive.allCases) mutating func nobodyWaitsOnBehalfOfAnother(resource: Exclusive) throws {
+    let first = plan(placing: 1, with: resource)
+    try apply(.planResult(first))
+    let old = first.placements[0].id
+
+    var next = plan(placing: 1, with: resource)
+    next.changes = [stop(old)]
+    next.placements += plan(placing: 1).placements
+    next.placements[1].startsAfter = [old]
+    #expect(problem(next).contains(resource.rawValue))
+
+    next.placements[0].startsAfter = [old]
+    #expect(problem(next) == "")
+  }
+
+  @Test mutating func aStandbyDoesNotShieldItsPredecessorFromPreemption() throws {
+    let old = cluster.placed[0].id
+    var full = plan(placing: 4)
+    full.placements[0].isStandby = true
+    full.placements[0].previous = old
+    full.placements[0].startsAfter = [old]
+    try apply(.planResult(full))
+
+    var preemption = plan(placing: 1)
+    preemption.changes = [stop(old)]
+    preemption.placements[0].startsAfter = [old]
+    #expect(problem(preemption) == "")
+
+    var release = AllocationChange()
+    release.id = full.placements[0].id
+    release.releasesStandby = true
+    preemption.changes.append(release)
+    #expect(problem(preemption).hasSuffix("(5000 of 4000)"))
+  }
+
   @Test(arguments: ["10.0.0.2", "0.0.0.0"]) mutating func aPortBelongsToItsAddress(address: String) {
     var pair = plan(placing: 2, with: .port)
     pair.placements[1].ports[0].hostIP = address
