@@ -122,6 +122,7 @@ sim: packages-build ## thousands of simulated clusters and runs of the consensus
 	$(RELEASE_BUILD) --product serai-sim --scratch-path $(BUILD)/sim
 	Tests/Support/run-simulations.sh $(BUILD)/sim/release/serai-sim \
 	  '--combined --seeds 1..2000' \
+	  '--combined Tests/Simulation/Unshrunk/*.jsonl' \
 	  '--seeds 1..1200' \
 	  '--seeds 1201..2000' \
 	  '--rollouts --seeds 1..500' \
@@ -148,8 +149,8 @@ sim-search: packages-build ## every history of SEARCH_DEPTH events, for one job 
 MUTANTS := Tests/Simulation/Mutants/mutants.py
 sim-mutants: packages-build ## proof that the checker can fail: past faults of the scheduler, put back into a copy of the sources
 	$(MUTANTS) copy $(BUILD)
-	SERAI_TARGETS=serai-sim $(SWIFT_BUILD) $(ONE_BUILD_FLAGS) --package-path $(BUILD)/mutants
-	$(MUTANTS) verify $(BUILD)/mutants/.build/debug/serai-sim
+	SERAI_TARGETS=serai-sim $(RELEASE_BUILD) --product serai-sim --package-path $(BUILD)/mutants
+	$(MUTANTS) verify $(BUILD)/mutants/.build/release/serai-sim
 
 TOUR_SECONDS ?= 120
 TOUR := Tests/Simulation/Tour/tour.py $(BUILD)/debug --seconds $(TOUR_SECONDS)

@@ -11,13 +11,20 @@ import re
 import shutil
 import subprocess
 import sys
+import tempfile
 import tomllib
 from pathlib import Path
+from typing import Any
 
 HERE: Path = Path(__file__).resolve().parent
 PACKAGE: Path = HERE.parents[2]
 REGRESSIONS: Path = HERE.parent / "Regressions"
-MUTANTS: dict[str, dict[str, str]] = tomllib.loads((HERE / "mutants.toml").read_text())
+MUTANTS: dict[str, dict[str, Any]] = tomllib.loads((HERE / "mutants.toml").read_text())
+
+# A change of the scheduler shifts the timing of every scenario, and a change of the generator the meaning of every seed.
+MOST_TIMINGS: int = 100
+MOST_SEEDS: int = 20_000
+SEEDS_AT_ONCE: int = 20
 
 SWITCH: str = """import Glibc
 
@@ -64,31 +71,77 @@ def simulate(simulator: Path, mutant: str, *arguments: str) -> subprocess.Comple
     return subprocess.run([simulator, "--combined", *arguments], env=environment, capture_output=True, text=True, check=False)
 
 
-def catching_rule(simulator: Path, mutant: str, *scenario: str) -> str | None:
-    """Returns the mutant's rule if a scenario breaks it with the mutant, and passes without."""
-    rule = MUTANTS[mutant]["rule"]
+def catches(simulator: Path, mutant: str, *scenario: str) -> bool:
+    """Returns whether a scenario breaks the mutant's rule with the mutant, and passes without."""
     mutated = simulate(simulator, mutant, "--verbose", *scenario)
-    is_broken = mutated.returncode == 1 and f"({rule})" in mutated.stdout
-    return rule if is_broken and simulate(simulator, "", *scenario).returncode == 0 else None
+    is_broken = mutated.returncode == 1 and f"({MUTANTS[mutant]['rule']})" in mutated.stdout
+    return is_broken and simulate(simulator, "", *scenario).returncode == 0
+
+
+def catching_timing(simulator: Path, mutant: str, text: str) -> str | None:
+    """Returns a stored scenario's text with a seed that catches the mutant: its own, if that does."""
+    others = (re.sub(r'"Seed":\d+', f'"Seed":{seed}', text) for seed in range(1, MOST_TIMINGS))
+
+    with tempfile.NamedTemporaryFile() as file:
+        for candidate in (text, *others):
+            Path(file.name).write_text(candidate)
+            if catches(simulator, mutant, file.name):
+                return candidate
+    return None
+
+
+def catching_seed(simulator: Path, mutant: str) -> str | None:
+    """Returns a seed whose generated scenario catches the mutant: the recorded one, if that does."""
+    recorded = str(MUTANTS[mutant].get("seed", 1))
+    if catches(simulator, mutant, "--seed", recorded):
+        return recorded
+
+    for first in range(1, MOST_SEEDS, SEEDS_AT_ONCE):
+        output = simulate(simulator, mutant, "--seeds", f"{first}..{first + SEEDS_AT_ONCE - 1}").stdout
+        for seed in re.findall(r"(?m)^seed (\d+) failed", output):
+            if catches(simulator, mutant, "--seed", seed):
+                return seed
+    return None
+
+
+def is_caught(simulator: Path, mutant: str) -> bool:
+    stored = (REGRESSIONS / f"{mutant}.jsonl").read_text()
+    catching = catching_timing(simulator, mutant, stored)
+    if catching is None:
+        print(f"{mutant}: NOT CAUGHT by its scenario", flush=True)
+        return False
+
+    remark = "" if catching == stored else ", but only with another timing, which `mutants.py hunt` stores"
+    print(f"{mutant}: {MUTANTS[mutant]['rule']}{remark}", flush=True)
+    if "seed" not in MUTANTS[mutant]:
+        return True
+
+    seed = catching_seed(simulator, mutant)
+    print(f"  also in seed {seed}" if seed else f"  NOT CAUGHT in {MOST_SEEDS} seeds", flush=True)
+    return seed is not None
 
 
 def verify(options: argparse.Namespace) -> None:
-    rules = {name: catching_rule(options.simulator, name, f"{REGRESSIONS / name}.jsonl") for name in MUTANTS}
-    for name, rule in rules.items():
-        print(f"{name}: {rule or 'NOT CAUGHT'}")
-
-    if None in rules.values():
-        sys.exit("a mutant was lost. If the scheduler has changed and the checker has not, `mutants.py hunt` finds a new scenario")
+    lost = [name for name in MUTANTS if not is_caught(options.simulator, name)]
+    if lost:
+        sys.exit(f"lost: {', '.join(lost)}. If the checker has not changed, `mutants.py hunt` finds a new scenario")
 
 
 def hunt(options: argparse.Namespace) -> None:
-    for seed in map(str, range(1, options.seeds + 1)):
-        if rule := catching_rule(options.simulator, options.mutant, "--seed", seed):
-            shrunk = simulate(options.simulator, options.mutant, "--seed", seed, "--rule", rule).stdout
-            (REGRESSIONS / f"{options.mutant}.jsonl").write_text(shrunk)
-            print(f"{options.mutant}: {rule} in seed {seed}")
-            return
-    sys.exit(f"{options.mutant}: not caught in {options.seeds} seeds")
+    simulator = options.simulator
+    mutant = options.mutant
+    path = REGRESSIONS / f"{mutant}.jsonl"
+
+    text = catching_timing(simulator, mutant, path.read_text()) if path.exists() else None
+    if text is None:
+        seed = catching_seed(simulator, mutant) or sys.exit(f"{mutant}: not caught in {MOST_SEEDS} seeds")
+        text = simulate(simulator, mutant, "--seed", seed, "--print").stdout
+    path.write_text(text)
+
+    # The simulator shrinks with the mutant alone, so the result may also fail without it.
+    shrunk = simulate(simulator, mutant, str(path), "--rule", MUTANTS[mutant]["rule"]).stdout
+    path.write_text(catching_timing(simulator, mutant, shrunk) or text)
+    print(f"{mutant}: {len(path.read_text().splitlines()) - 1} steps")
 
 
 def main() -> None:
@@ -104,10 +157,9 @@ def main() -> None:
     command.add_argument("simulator", type=Path)
     command.set_defaults(run=verify)
 
-    command = commands.add_parser("hunt", help="find a seed that catches a mutant, and store its shrunk scenario")
+    command = commands.add_parser("hunt", help="find a timing or a seed that catches a mutant, and store its shrunk scenario")
     command.add_argument("simulator", type=Path)
     command.add_argument("mutant", choices=MUTANTS)
-    command.add_argument("--seeds", type=int, default=20_000)
     command.set_defaults(run=hunt)
 
     options = parser.parse_args()

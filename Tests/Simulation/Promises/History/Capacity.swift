@@ -6,9 +6,18 @@ extension ClusterHistory {
 
   /// The allocations that hold a node's resources. Those of a purged job are in no view, but count until their end is reported.
   private func occupants(of node: Int, in view: ClusterView) -> [AllocationView] {
-    let listed: [AllocationView] = view.jobs.flatMap { $0.allocations.filter { $0.node == node } }
+    occupants(in: view) { $0 == node }
+  }
+
+  private func occupants(in view: ClusterView, onNodes isMeant: (Int) -> Bool) -> [AllocationView] {
+    var listed: [AllocationView] = []
+    for job in view.jobs {
+      for allocation in job.allocations where isMeant(allocation.node) { listed.append(allocation) }
+    }
+
     let purged: [AllocationLife] = (hasPurge ? allocations : []).filter { life in
-      guard life.first.node == node, life.placedBy <= view.time else { return false }
+      let node = life.first.node
+      guard isMeant(node), life.placedBy <= view.time else { return false }
 
       // A restore can take the servers back to before its end.
       let end: Milliseconds = life.firstTime(\.hasEnded) ?? Run.never
@@ -25,7 +34,7 @@ extension ClusterHistory {
   }
 
   func occupants(in view: ClusterView) -> [AllocationView] {
-    view.nodes.flatMap { occupants(of: $0.number, in: view) }
+    occupants(in: view, onNodes: view.nodes.map(\.number).contains)
   }
 
   /// What a purged job of the same name has left on the nodes.
@@ -67,7 +76,8 @@ extension ClusterHistory {
   {
     let wanted: JobShape = shape(of: job)
     let demand: Int = wanted.demand(of: group)
-    guard freeQuota(in: view) >= demand, freeGPUQuota(in: view) >= wanted.group(group).gpus else { return [] }
+    let gpus = wanted.group(group).gpus
+    guard freeQuota(in: view) >= demand, gpus == 0 || freeGPUQuota(in: view) >= gpus else { return [] }
 
     // A system or sysbatch job has been to a rack even if its allocation there has ended.
     let countsEnded: Bool = wanted.isOnEveryNode && wanted.distinct == .racks
@@ -96,6 +106,8 @@ extension ClusterHistory {
 
   /// Whether the port, the GPUs and the volume that a group needs are free.
   private func areGrantsFree(for wanted: GroupShape, on node: Int, in view: ClusterView) -> Bool {
+    if wanted.staticPort == 0, wanted.gpus == 0, wanted.volume == .unused { return true }
+
     let present: [GroupShape] = occupants(of: node, in: view).map(group(of:))
     let isPortTaken: Bool = wanted.staticPort != 0 && present.contains { $0.staticPort == wanted.staticPort }
     let isVolumeTaken: Bool = present.contains { $0.volume.excludes(wanted.volume) }

@@ -4,12 +4,15 @@ package struct FeaturePairs: Sendable {
 
   /// For how long after its end a step counts as under way.
   private static let aftermath: Milliseconds = 3_000
+  /// A simulation has four views in a second, so a step's aftermath is still seen several times.
+  private static let viewsApart: Int = 4
 
   package init() {}
 
   package mutating func add(_ history: ClusterHistory) {
     var meetings: Set<Set<Feature>> = []
-    for view in history.views {
+    for position in stride(from: 0, to: history.views.count, by: Self.viewsApart) {
+      let view = history.views[position]
       let recent: [Step] = history.steps.filter { $0.time <= view.time && view.time <= $0.until + Self.aftermath }
       for job in view.jobs where !job.live.isEmpty {
         let hits: [Step] = recent.filter { step in

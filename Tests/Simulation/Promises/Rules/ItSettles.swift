@@ -11,6 +11,15 @@ extension ClusterHistory {
     return nodes + unknownRuns(in: view) + jobs
   }
 
+  /// A reason that has gone proves nothing: the services and system jobs whose advice was followed must reach their goals.
+  package func unsettled(afterAdviceTo advised: Set<String>) -> [Violation] {
+    guard let view = views.last else { return [] }
+
+    return view.jobs.filter { advised.contains($0.id) && !shape(of: $0).isBatch }
+      .compactMap { JobGoal(history: self, view: view, job: $0).violation }
+      .map { Violation(.adviceFails, at: $0.time, $0.text) }
+  }
+
   private func isSettled(_ node: NodeView, in view: ClusterView) -> Bool {
     let isOff: Bool = steps([.cutPower], from: view.time, to: view.time).contains { $0.node == node.number }
 
@@ -351,17 +360,26 @@ private struct JobGoal {
       && !old.served(from: end - history.cluster.latency, to: end)
   }
 
-  /// A failed deployment forbids only its own version. An instance that has served is still restored, unless that would hand
-  /// its data to an older version.
+  /// A failed or unpromoted deployment forbids only its own version. An instance that has served is still restored, unless
+  /// that would hand its data to an older version.
   private func unrestoredInstance(of group: Int) -> Int? {
-    guard shape.kind == .service, job.deployment?.status == "failed", shape.reschedule == .soon,
-      shape.disk == .ephemeral, !shape.group(group).writesVolume,
-      ["not-rescheduled", "deployment"].contains(job.waitReason(of: group))
+    guard shape.kind == .service, shape.reschedule == .soon,
+      ["not-rescheduled", "deployment"].contains(job.waitReason(of: group)), isHeld(group)
     else { return nil }
 
     let own = job.allocations(of: group).filter { !$0.isCanary && $0.index < job.count(of: group) }
     let proven = own.filter { history.runs(of: $0.id).contains { !hasFailed(trial: $0) } }
-    return Set(proven.map(\.index)).subtracting(own.filter { !$0.hasEnded }.map(\.index)).min()
+    let missing = Set(proven.map(\.index)).subtracting(own.filter { !$0.hasEnded }.map(\.index))
+
+    return missing.sorted().first { index in
+      let last = own.filter { $0.index == index && !$0.isStandby }.max { $0.createIndex < $1.createIndex }
+      return !excuses(.awaitsDisk, if: last.map(hasDataOfUnprovenVersion) == true)
+    }
+  }
+
+  private func hasDataOfUnprovenVersion(_ allocation: AllocationView) -> Bool {
+    let hasData = shape.disk != .ephemeral || history.group(of: allocation).writesVolume
+    return hasData && !job.deployments.contains { $0.version == allocation.version && $0.status == "successful" }
   }
 
   private func serviceInstances(of group: Int) -> Violation? {
@@ -439,10 +457,14 @@ private struct JobGoal {
       return broken(.systemUpdateFrozen, "is not updated because of a node that had failed before")
     }
 
-    let missing: [Int] = history.nodes(fitting: group, of: job, in: view).filter { node in
-      !job.allocations(of: group).contains { $0.node == node && ($0.isLive || $0.clientStatus == "failed") }
+    let vacant = history.nodes(fitting: group, of: job, in: view).filter { node in
+      !job.live(of: group).contains { $0.node == node }
     }
-    if missing.isEmpty { return isOutdated ? unexplained : nil }
+    let missing = vacant.filter { node in
+      let hasFailed = job.allocations(of: group).contains { $0.node == node && $0.clientStatus == "failed" }
+      return !excuses(.rescheduleDelay, if: hasFailed)
+    }
+    if missing.isEmpty { return isOutdated || !vacant.isEmpty ? unexplained : nil }
     if isHeld(group) {
       return job.health == "healthy" ? broken(.systemJobSkipsNode, "is missing on nodes \(missing)") : nil
     }

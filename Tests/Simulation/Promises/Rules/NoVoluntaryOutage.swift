@@ -130,7 +130,10 @@ extension ClusterHistory {
     // Only `overlap = true` makes a drain wait for a node.
     let hasReplacement: Bool =
       new.map { $0.first.createIndex > old.first.createIndex && !$0.last.isCanary && !$0.last.isStandby } ?? false
-    if excuses(.noRoomForOverlap, if: !hasReplacement && !shape(of: old.job).overlaps) { return false }
+    let lacksNode = views(from: stopped - cluster.latency, to: stopped).contains { view in
+      view.job(old.job.id).map { !fits(old.first.group, of: $0, in: view) || waitsForReservation($0, in: view) } ?? true
+    }
+    if excuses(.noRoomForOverlap, if: !hasReplacement && lacksNode && !shape(of: old.job).overlaps) { return false }
 
     guard let new, shape(of: new.job).distinct == .racks else { return true }
     return !excuses(

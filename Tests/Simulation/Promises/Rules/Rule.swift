@@ -85,18 +85,24 @@ extension ClusterHistory {
   }
 
   /// Reports, once, what `find` says of a job in every view for longer than the cluster needs to react.
+  /// What follows a colon is detail, such as the job's own reason. It may change without starting the time anew.
   func lasting(_ rule: Rule, _ find: (JobView, ClusterView) -> String?) -> [Violation] {
-    var since: [String: Milliseconds] = [:]
+    func subject(of text: String) -> Substring { text.prefix { $0 != ":" } }
+
+    var since: [Substring: Milliseconds] = [:]
     var found: [Violation] = []
 
     for view in views {
       let texts: [String] = view.jobs.compactMap { find($0, view) }
-      since = since.filter { texts.contains($0.key) }
+      if texts.isEmpty, since.isEmpty { continue }
 
-      for text in texts where !found.contains(where: { $0.text == text }) {
-        let start: Milliseconds = since[text] ?? view.time
+      let subjects = texts.map(subject)
+      since = since.filter { subjects.contains($0.key) }
+
+      for (text, key) in zip(texts, subjects) where !found.contains(where: { subject(of: $0.text) == key }) {
+        let start: Milliseconds = since[key] ?? view.time
         let hadLeader: Bool = !excuses(.noLeader, if: !steps(Self.serverFaults, from: start, to: view.time).isEmpty)
-        since[text] = hadLeader ? start : view.time
+        since[key] = hadLeader ? start : view.time
         if hadLeader, view.time - start > cluster.latency { found.append(Violation(rule, at: start, text)) }
       }
     }

@@ -64,7 +64,7 @@ extension ClusterHistory {
   }
 
   /// Whether the sums show a node for what a group lacks, in each version that may be the missing one.
-  private func fits(_ group: Int, of job: JobView, in view: ClusterView) -> Bool {
+  func fits(_ group: Int, of job: JobView, in view: ClusterView) -> Bool {
     let isMixed: Bool = job.allocations.contains { $0.version != job.version }
 
     // The sums do not know which node a system job's update has reached, or what a gang keeps of its capacity.

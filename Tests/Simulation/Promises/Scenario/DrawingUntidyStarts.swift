@@ -13,14 +13,14 @@ extension ScenarioGenerator {
   static let untidyDuration: Milliseconds = 10_000
 
   private enum Blemish: CaseIterable {
-    case crashes, failedUpdate, sickInstance, sickCanary, spoiledNode, emptyNode
+    case crashes, failedUpdate, sickInstance, sickCanary, spoiledNode, emptyNode, closedCluster
 
     /// The operations that have to cope with it. Left to chance, they would meet it once in hundreds of seeds.
     var operations: [Feature] {
       switch self {
       case .crashes, .failedUpdate: [.update, .template]
       case .sickInstance, .sickCanary: [.update, .template, .drain]
-      case .spoiledNode: [.update, .drain]
+      case .spoiledNode, .closedCluster: [.update, .drain]
       case .emptyNode: [.rebalance, .drain]
       }
     }
@@ -69,6 +69,14 @@ extension ScenarioGenerator {
       add(.breakRelease, job: job.id, amount: job.groups[0].release, lasting: number(3_000...8_000))
       add(.promote, job: job.id, after: number(500...2_500))
     case .spoiledNode: spoil(node)
+    case .closedCluster:
+      drawRelease(of: &job, flawPercent: 50)
+      submit(job)
+      for closed in 0..<scenario.cluster.nodes {
+        add(.drain, node: closed, amount: pick([-1, 3_000]), after: number(100...2_000))
+        add(.makeEligible, node: closed, after: number(6_000...9_000))
+      }
+      now += Self.deploymentTime
     case .emptyNode:
       add(.makeIneligible, node: node, after: -now + 900)
       add(.makeEligible, node: node)

@@ -133,17 +133,6 @@ extension Scenario {
     sixthPass.drawLimits(duration: end, without: excluded)
     self = sixthPass.scenario
   }
-
-  /// A scenario with as few of these steps as still make `fails` true.
-  package func shrunk(while fails: (Scenario) -> Bool) -> Scenario {
-    var best: Scenario = self
-    best.steps = steps.shrunk { steps in
-      var candidate: Scenario = self
-      candidate.steps = steps
-      return fails(candidate)
-    }
-    return best
-  }
 }
 
 extension Array {

@@ -10,6 +10,8 @@ package struct StoredScenario: Record {
   package var seed: UInt64 = 0
   package var scenario: Scenario = .init()
 
+  private static let timingsByRound: [Int] = [1, 1, 4]
+
   package init() {}
 
   package mutating func visit<V: FieldVisitor>(_ v: inout V) {
@@ -29,6 +31,31 @@ package struct StoredScenario: Record {
     let head = Self.removing(fieldsOf: [JSON.text(ClusterShape())], from: JSON.text(self))
     let steps = scenario.steps.map { Self.removing(fieldsOf: ofSteps, from: JSON.text($0)) }
     return ([head] + steps).joined(separator: "\n") + "\n"
+  }
+
+  /// Returns a scenario with as few of these steps as still make `fails` true.
+  ///
+  /// Every step draws random numbers, so leaving out one that does not matter still changes the timing of the others. Once no
+  /// step can go with the same seed, each attempt therefore gets several.
+  package func shrunk(while fails: (StoredScenario) -> Bool) -> StoredScenario {
+    var best = self
+
+    for timings in Self.timingsByRound {
+      _ = best.scenario.steps.shrunk { steps in
+        var candidate = best
+        candidate.scenario.steps = steps
+
+        for _ in 0..<timings {
+          if fails(candidate) {
+            best = candidate
+            return true
+          }
+          candidate.seed &+= 1
+        }
+        return false
+      }
+    }
+    return best
   }
 
   /// - Parameter defaults: flat JSON objects.

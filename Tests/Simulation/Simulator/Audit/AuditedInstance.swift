@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Promises
 import State
 
 /// One index of a service's group, or a system job's group on one node.
@@ -36,6 +37,8 @@ extension StoredAllocation {
   }
 
   var isForcedToMove: Bool { desiredTransition.migrate == true && desiredTransition.prepare != true }
+
+  var usesMovableVolume: Bool { group?.volumes.values.contains { $0.source == GroupShape.movableVolumeName } == true }
 
   func passesChecks(in state: StateReader) -> Bool {
     guard !isTerminal, clientStatus == .running, let node = state.node(nodeID)?.value, node.status == .ready else {

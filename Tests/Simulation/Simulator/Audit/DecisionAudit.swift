@@ -18,6 +18,10 @@ struct DecisionAudit {
   /// The instances of system jobs that a rollout has stopped while they served, and that have not been available since.
   /// Each has the program that served. Once that has failed there too, the rollout is no longer to blame.
   private(set) var takenDown: [AuditedInstance: [String: String]] = [:]
+  /// By job, the template values that an operator has let through.
+  var promotedValues: [String: [SourceChange]] = [:]
+  /// The version with which each allocation last lost memory while it served.
+  private var shrunkVersions: [Identifier: UInt64] = [:]
 
   mutating func judge(_ entry: LogEntry, before: StateReader, after: StateReader) -> Findings {
     var findings = Findings()
@@ -59,7 +63,9 @@ struct DecisionAudit {
       guard let old = before.allocation(change.id)?.value, let new = after.allocation(change.id)?.value else {
         continue
       }
-      if new.isServerTerminal { findings.judged.append(old.id) }
+      // The state does not say who has forced a move. The rule that watches the tasks knows the drains' deadlines.
+      let mayBeForcedByDrain = old.isForcedToMove && !old.usesMovableVolume
+      if new.isServerTerminal, !mayBeForcedByDrain { findings.judged.append(old.id) }
       guard old.isServing(in: before), !old.isExtraCanary else { continue }
 
       if new.demand.memory < old.demand.memory { shrunk.append(new) }
@@ -69,7 +75,7 @@ struct DecisionAudit {
         after.currentDeployment(ofJob: old.jobKey)?.taskGroups[old.groupName]?.hasUnpromotedCanaries == true
       if change.stopReason == .countReduced, awaitsCanaries, old.nameIndex < old.group?.count ?? 0 {
         findings.violations.append((.countLoweredEarly, "\(old.label) is scaled away before the promotion"))
-      } else if let excuse = Self.excuse(for: change, of: old, in: before) {
+      } else if let excuse = Self.excuse(for: change, of: old, by: plan, in: before) {
         findings.excuses.append(excuse)
       } else {
         stopped.append(old)
@@ -77,19 +83,40 @@ struct DecisionAudit {
     }
 
     judgeStops(stopped, before, after, &findings)
-    for group in Self.byGroup(shrunk) where group.count > group[0].group?.update?.maxParallel ?? 1 {
-      findings.violations.append((.resizeBeyondBudget, "\(group.map(\.label)) get less memory at once"))
+    for group in Self.byGroup(shrunk) { judgeShrinking(of: group, after, &findings) }
+  }
+
+  /// An instance that has lost memory uses the budget until it has its verdict.
+  private mutating func judgeShrinking(of shrunk: [StoredAllocation], _ state: StateReader, _ findings: inout Findings)
+  {
+    let first = shrunk[0]
+    let onTrial = state.allocations(ofDeployment: first.deploymentID).map(\.value).filter {
+      $0.groupName == first.groupName && shrunkVersions[$0.id] == first.job.value.version
+        && $0.deploymentStatus?.healthy == nil && !$0.isTerminal
+    }
+    for allocation in shrunk { shrunkVersions[allocation.id] = allocation.job.value.version }
+
+    let labels = Set((onTrial + shrunk).map(\.label))
+    if labels.count > first.group?.update?.maxParallel ?? 1 {
+      findings.violations.append((.resizeBeyondBudget, "\(labels.sorted()) get less memory at once"))
     }
   }
 
-  /// Nil for a stop that has to keep to the budget.
-  private static func excuse(for change: AllocationChange, of old: StoredAllocation, in state: StateReader) -> Excuse? {
-    if change.desiredStatus == .evict { return .preempted }
+  /// Nil for a stop that has to keep to the budget. The reason that the scheduler gives counts only if the state bears it out.
+  private static func excuse(
+    for change: AllocationChange, of old: StoredAllocation, by plan: PlanResult, in state: StateReader
+  ) -> Excuse? {
+    let priority = state.job(JobKey(plan.namespace, plan.jobID))?.spec.value.priority ?? 0
+    if change.desiredStatus == .evict, priority > old.job.value.priority ?? 0 { return .preempted }
     if old.job.value.type == .system, state.node(old.nodeID)?.value.drainStrategy != nil { return .forcedMove }
 
+    let job = state.job(old.jobKey)?.spec.value
+    let isJobOver = job?.stop == true || job?.createIndex != old.job.value.createIndex
+    let count = job?.group(named: old.groupName)?.count ?? 0
+
     switch change.stopReason {
-    case .jobStopped, .jobReplaced: return .jobStopped
-    case .groupRemoved, .countReduced: return .scaledAway
+    case .jobStopped, .jobReplaced: return isJobOver ? .jobStopped : nil
+    case .groupRemoved, .countReduced: return old.nameIndex >= count ? .scaledAway : nil
     default: return old.isForcedToMove ? .forcedMove : nil
     }
   }
@@ -105,7 +132,7 @@ struct DecisionAudit {
         continue
       }
 
-      if order.verdict == .force {
+      if order.verdict == .force, let promoted = promotedValues[old.jobKey.id], order.changes.allSatisfy(promoted.has) {
         findings.excuses.append(.valuePromoted)
       } else {
         restarted.append(old)

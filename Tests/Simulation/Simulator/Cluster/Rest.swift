@@ -67,7 +67,8 @@ extension ClusterWorkload {
         if running.count == wanted { continue }
         // A lower count waits for its version.
         if state.currentDeployment(ofJob: key)?.hasFailedToPrepare == true { continue }
-        if running.count > wanted,
+        let heldCount = all.filter { $0.groupName == group.name }.compactMap(\.group?.count).reduce(wanted, max)
+        if running.count > wanted, running.count(where: { !$0.isExtraCanary }) <= heldCount,
           state.currentDeployment(ofJob: key)?.taskGroups[group.name]?.hasUnpromotedCanaries == true
         {
           continue

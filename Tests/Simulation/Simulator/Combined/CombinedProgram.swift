@@ -47,7 +47,7 @@ struct CombinedProgram {
 
     let run = CombinedRun(stored.scenario, seed: stored.seed, trace: isTraced && rule == nil ? { print($0) } : nil)
     played += 1
-    if files.isEmpty { pairs.add(run.history) }
+    if files.isEmpty, rule == nil { pairs.add(run.history) }
     for excuse in run.history.usedExcuses { excuseCounts[excuse, default: 0] += 1 }
 
     for violation in run.violations where namesByRule[violation.rule]?.last != name {
@@ -65,9 +65,8 @@ struct CombinedProgram {
   /// Prints the fewest steps that still break a rule, as a file for the folder of regressions.
   private func printShrunk(_ stored: StoredScenario, for first: Violation) {
     var violation = first
-    var small = stored
-    small.scenario = stored.scenario.shrunk { candidate in
-      let found = CombinedRun(candidate, seed: stored.seed).violations.first { $0.rule == first.rule }
+    var small = stored.shrunk { candidate in
+      let found = CombinedRun(candidate.scenario, seed: candidate.seed).violations.first { $0.rule == first.rule }
       violation = found ?? violation
       return found != nil
     }

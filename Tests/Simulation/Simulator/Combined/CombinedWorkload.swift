@@ -33,7 +33,7 @@ final class CombinedWorkload: Workload {
   private(set) var isAtRest: Bool = false
   /// What the audit has found, and what had not settled before and after the operator's work.
   private(set) var violations: [Violation] = []
-  private var audit: DecisionAudit = .init()
+  var audit: DecisionAudit = .init()
 
   private static let requestTimeout: Milliseconds = 600
   private static let viewInterval: Milliseconds = 250
@@ -164,7 +164,7 @@ final class CombinedWorkload: Workload {
   private func watch(_ simulatedOperator: SimulatedOperator) {
     var next: SimulatedOperator = simulatedOperator
     if now.isMultiple(of: 1_000), !next.act() {
-      violations += history.deadEnds
+      violations += next.deadEnds
       isAtRest = true
       return
     }

@@ -87,7 +87,10 @@ extension CombinedWorkload {
     case .stop, .purge: return commands.stop(step.job, purge: step.action == .purge)
     case .dispatch: return commands.dispatch(step.job)
     case .promote: return commands.promote(step.job)
-    case .promoteTemplates: return commands.promoteTemplates(of: step.job)
+    case .promoteTemplates:
+      guard case .templateOrders(let payload)? = commands.promoteTemplates(of: step.job) else { return nil }
+      audit.promotedValues[step.job, default: []] += payload.orders.flatMap(\.changes)
+      return .templateOrders(payload)
     case .forceReschedule: return commands.forceReschedule(step.job)
     case .purgeNode: return commands.purge(node)
     case .moveVolume: return moveVolume(to: node)

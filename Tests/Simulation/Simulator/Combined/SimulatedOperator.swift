@@ -24,6 +24,9 @@ struct SimulatedOperator {
     for worker in world.workers where worker.isBroken { play(.repairNode) { $0.node = worker.number } }
   }
 
+  /// What is wrong if the operator gives up now.
+  var deadEnds: [Violation] { world.history.deadEnds + world.history.unsettled(afterAdviceTo: Set(followed.keys)) }
+
   /// Follows the advice that is due. Returns false once there is nothing left to do or to wait for.
   mutating func act() -> Bool {
     let open = world.history.openJobs
@@ -46,8 +49,7 @@ struct SimulatedOperator {
       lastAction = world.now
     }
 
-    let isDeploying = world.history.views.last?.jobs.contains { $0.health == "deploying" && $0.reason.isEmpty } == true
-    return (isDeploying || !open.isEmpty) && world.now < lastAction + Self.patience
+    return world.now < lastAction + Self.patience && !deadEnds.isEmpty
   }
 
   private func follow(_ advice: Advice, for job: JobView) {

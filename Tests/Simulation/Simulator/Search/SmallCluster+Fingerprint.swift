@@ -36,9 +36,14 @@ extension SmallCluster {
     let open = state.reader.evaluations(ofJob: Self.key).map(\.value).filter(\.isOpen)
     hasher.combine(open.map { timeLeft(until: $0.waitUntil ?? now) }.sorted())
 
-    let byNode = Dictionary(grouping: allocations, by: \.nodeID)
-    hasher.combine(setup.nodes.map { fingerprint(ofNode: $0.id, with: byNode[$0.id] ?? []) }.sorted())
+    hasher.combine(nodeFingerprints.sorted())
     return hasher.finalize()
+  }
+
+  /// In the order of `setup.nodes`.
+  var nodeFingerprints: [Int] {
+    let byNode = Dictionary(grouping: allocations, by: \.nodeID)
+    return setup.nodes.map { fingerprint(ofNode: $0.id, with: byNode[$0.id] ?? []) }
   }
 
   private func timeLeft(until time: Timestamp) -> Int64 { time > now ? (time - now).count : 0 }

@@ -10,7 +10,9 @@ enum SmallEvent {
   case step
   /// Allocations take all their steps, and time passes beyond a progress deadline.
   case wait
-  case promote, failDeployment, changeLeader
+  /// A new leader alone changes no record, so its state would be merged with the old one before it had to remember anything.
+  case waitUnderNewLeader
+  case promote, failDeployment
   case scale(by: Int)
   case crash(node: Int)
   /// The task crashes twice, is restarted, and serves again.
@@ -28,9 +30,12 @@ extension SmallCluster {
   private static let mostStepsAtOnce: Int = 100
 
   /// The events that can change something now.
-  var possibleEvents: [SmallEvent] {
-    var events: [SmallEvent] = [.step, .wait, .changeLeader]
-    if submissions < SmallSetup.mostVersions { events += SmallSetup.flaws.map(SmallEvent.submit) }
+  /// - Parameter areLast: whether the history ends with them. A version then never starts, so its flaw makes no difference.
+  func possibleEvents(areLast: Bool) -> [SmallEvent] {
+    var events: [SmallEvent] = [.step, .wait, .waitUnderNewLeader]
+    if submissions < SmallSetup.mostVersions {
+      events += (areLast ? [.sound] : SmallSetup.flaws).map(SmallEvent.submit)
+    }
 
     if deployment?.isActive == true {
       events += [.promote, .failDeployment]
@@ -38,7 +43,9 @@ extension SmallCluster {
       events.append(.scale(by: count > 1 && count >= setup.nodes.count ? -1 : 1))
     }
 
-    for (number, id) in setup.nodes.map(\.id).enumerated() {
+    // Of nodes that are alike, one stands for all.
+    let kinds = nodeFingerprints
+    for (number, id) in setup.nodes.map(\.id).enumerated() where kinds.firstIndex(of: kinds[number]) == number {
       guard let node = state.reader.node(id)?.value else { continue }
 
       if target(on: number) != nil {
@@ -71,7 +78,9 @@ extension SmallCluster {
       checkGoal()
     case .promote: command { $0.promote(Self.key.id) }
     case .failDeployment: command { $0.failDeployment(of: Self.key.id) }
-    case .changeLeader: changeLeader()
+    case .waitUnderNewLeader:
+      changeLeader()
+      play(.wait)
     case .scale(let change): command { [count] in $0.scale(Self.key.id, to: count + change) }
     case .crash(let node): report(.failed, of: target(on: node))
     case .recover(let node): report(.recovered, of: target(on: node))
@@ -98,7 +107,7 @@ extension SmallCluster {
 
   /// After a wait, a job whose programs are sound has reached its goal, or says why not.
   private mutating func checkGoal() {
-    guard let job = job?.spec.value, let health else { return }
+    guard let job = job?.spec.value else { return }
 
     let all = allocations.filter { !$0.isStandby && !$0.isExtraCanary }
     let live = all.filter { !$0.isTerminal }
@@ -109,13 +118,14 @@ extension SmallCluster {
 
     // A lower count waits for its canaries.
     let awaitsCanaries = deployment?.taskGroups.values.contains(where: \.hasUnpromotedCanaries) == true
+    let heldCount = self.job?.versions.compactMap(\.spec.value.taskGroups[0].count).max() ?? count
     let indexes = Set(serving.map(\.nameIndex)).count
     let isComplete =
       job.type == .service
-      ? indexes == count || awaitsCanaries && indexes > count
+      ? indexes == count || awaitsCanaries && indexes > count && indexes <= heldCount
       : Set(serving.map(\.nodeID)).isSuperset(of: open.map(\.id))
     let isDone = isComplete && live.allSatisfy { $0.job.value.version == job.version }
-    if isDone { return }
+    guard !isDone || deployment?.isActive == true, let health else { return }
 
     let text = "\(serving.count) serve, and the job is \(health.status.rawValue): \(health.reason)"
     if health.reason.isEmpty { return fail(.unsettled, text) }

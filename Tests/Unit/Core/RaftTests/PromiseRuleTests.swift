@@ -73,15 +73,19 @@ import Testing
     #expect(story.broken == (downAfter == 12_000 ? [.lostTooEarly] : []))
   }
 
-  @Test(arguments: [true, false]) func aDrainThatMayOverlapLeavesNoGap(overlaps: Bool) {
-    let story = Story { $0.overlaps = overlaps }
+  @Test(arguments: [true, false], [true, false]) func aDrainThatMayOverlapLeavesNoGap(overlaps: Bool, hasNode: Bool) {
+    let story = Story {
+      $0.hasCanary = true
+      $0.overlaps = overlaps
+      $0.groups[0].isContainer = !hasNode
+    }
     story.start(node: 0)
     story.step(.drain, node: 0) { $0.amount = 60_000 }
     story.adjust = { $0.nodes[0].isDraining = true }
     story.wait(10_000)
     story.job.allocations[0].desiredStatus = "stop"
     story.task(0, .signalled)
-    #expect(story.broken == (overlaps ? [.gapDespiteCanary] : []))
+    #expect(story.broken == (overlaps || hasNode ? [.gapDespiteCanary] : []))
   }
 
   static let standbys: [(GroupShape.Flaw, Set<Rule>)] = [
@@ -261,6 +265,47 @@ import Testing
       $0.isJudged = fails
     }
     #expect(story.broken == (fails ? [.failedMoveHidden, .rebalanceNeverEnds] : []))
+  }
+
+  @Test(arguments: [true, false]) func adviceMustLeadToTheGoal(isPlaced: Bool) {
+    let story = Story()
+    if isPlaced { story.start(node: 0) }
+    #expect(story.history.unsettled(afterAdviceTo: ["a"]).map(\.rule) == (isPlaced ? [] : [.adviceFails]))
+  }
+
+  @Test func newWordsDoNotRenewAFalseReason() {
+    let story = Story()
+    story.job.health = "blocked"
+    story.job.groups[0].waitReason = "resources"
+    story.adjust = { $0.jobs[0].reason = "no capacity for \($0.time) ms" }
+    story.wait(3_000)
+    #expect(story.broken == [.falseReason])
+  }
+
+  @Test(arguments: ["", "it is started again in 30s"]) func aSystemJobExplainsAFailedNode(reason: String) {
+    let story = Story {
+      $0.kind = .system
+      $0.groups[0].isContainer = true
+    }
+    story.start(node: 0)
+    story.job.health = "degraded"
+    story.job.reason = reason
+    story.end(0, .crashed)
+    #expect(story.history.unsettled.map(\.rule) == (reason.isEmpty ? [.unsettled] : []))
+  }
+
+  @Test(arguments: ["successful", "failed"]) func onlyAnUnprovenVersionsDataHoldsAnInstance(status: String) {
+    let story = Story { $0.disk = .sticky }
+    story.start(node: 0)
+    story.wait(5_000)
+    story.deploy(version: 1, revision: 1)
+    story.job.deployments[0].status = "failed"
+    story.job.deployments.insert(DeploymentView(), at: 0)
+    story.job.deployments[0].status = status
+    story.job.groups[0].waitReason = "deployment"
+    story.wait(5_000)
+    story.end(0, .crashed)
+    #expect(story.unsettled == (status == "successful" ? [.instanceNotRestored] : []))
   }
 
   static let lastWords: [(String, [Rule])] = [

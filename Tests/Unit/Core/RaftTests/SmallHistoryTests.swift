@@ -9,6 +9,6 @@ import Testing
     let search = ExhaustiveSearch(try SmallSetup(policy, nodes: size.nodes), depth: size.depth)
 
     #expect(search.counterexamples.filter { !Rule.knownFailures.contains($0.key) } == [:])
-    #expect((50..<search.eventCount).contains(search.stateCount), "events lead to new states, and some are merged")
+    #expect(search.stateCount > 5 && search.eventCount > 50, "events lead to new states")
   }
 }

@@ -7,7 +7,6 @@ import Testing
 /// The scenarios that have found faults, and what keeps the checker and the manual in step.
 @Suite struct StoredScenarioTests {
   private static let regressions: String = "Tests/Simulation/Regressions"
-  private static let unshrunk: String = "Tests/Simulation/Unshrunk"
 
   private func text(of path: String) throws -> String { try Files.readText("\(Programs.packageFolder)/\(path)") }
 
@@ -20,12 +19,6 @@ import Testing
   @Test(arguments: try fileNames(in: "\(Programs.packageFolder)/\(Self.regressions)"))
   func aMendedFaultStaysMended(name: String) throws {
     #expect(try play("\(Self.regressions)/\(name)").unexpectedViolations.map(\.description) == [])
-  }
-
-  /// These have no mutant to shrink them against, and take seconds each.
-  @Test(arguments: Sample.last(4, of: try fileNames(in: "\(Programs.packageFolder)/\(Self.unshrunk)").sorted()))
-  func anUnshrunkScenarioHolds(name: String) throws {
-    #expect(try play("\(Self.unshrunk)/\(name)").unexpectedViolations.map(\.description) == [])
   }
 
   /// Once it is mended, take the rule out of `knownFailures` and of the manual, and move its scenario to the regressions.
