@@ -132,10 +132,7 @@ public struct TemplateTurns {
   package var progress: (text: String, haltedBy: Identifier?)? {
     let remedy: String =
       asking.first.map {
-        // In the default namespace this sentence stays as released: `ReleasedDataTests` compares it word for word.
-        let namespace = $0.jobKey.namespace == "default" ? nil : $0.jobKey.namespace
-        return "; set a new value, or restart all with this one by "
-          + "`serai job promote -templates \(commandTarget($0.jobKey.id, in: namespace))`"
+        "; set a new value, or restart all with this one by `serai job promote -templates \($0.jobKey.asCommandTarget)`"
       } ?? ""
     func halted(_ changes: [SourceChange], by id: Identifier, _ reason: String) -> String {
       "the rollout of \(changes.summary) is halted, because allocation \(id.description.prefix(8)) did not get healthy: \(reason)\(remedy)"
