@@ -103,7 +103,7 @@ final class GroupStatus {
     }
 
     let isDue = deployment.status == .paused || deployment.obstacleToPromotion(of: [counts.name], state) == nil
-    if isDue, !counts.reason.contains(step) { counts.reason += "; " + step }
+    if isDue, condition?.wait != .deployment { counts.reason += "; " + step }
   }
 
   /// Where something is wrong with the group, adds that an update or a drain waits for it.
@@ -122,7 +122,18 @@ final class GroupStatus {
     if counts.waitReason == "" { counts.waitReason = first.code }
   }
 
-  private func note(_ found: HealthCondition) { if (condition?.severity).isBelow(found.severity) { condition = found } }
+  private func note(_ found: HealthCondition, explaining wait: WaitCode? = nil) {
+    guard (condition?.severity).isBelow(found.severity) else { return }
+
+    condition = found
+    condition?.wait = wait
+  }
+
+  /// Notes what the group lacks, followed by why it waits if it still does.
+  private func noteLack(_ severity: Severity, _ lack: String, of allocation: Identifier = .none) {
+    let obstacle = sentence(for: waits).map { ": " + $0 } ?? ""
+    note(HealthCondition(severity, lack + obstacle, of: allocation), explaining: waits.first?.code)
+  }
 
   /// For each place on a node the newest allocation, if the job still wants that place. A node that is lost or closed is no lack,
   /// unless it took unfinished batch work with it.
@@ -265,23 +276,24 @@ final class GroupStatus {
     if waits.first?.isOfPlacement == true, job.status != .dead {
       let cause: String = ended.map { Self.end(of: $0) + "; " } ?? ""
       let text: String =
-        cause + "\(counted(queued > 0 ? min(missing, queued) : missing, "allocation")) cannot be placed" + obstacle
-      note(HealthCondition(hasFailed ? .fault : .unplaced, text, of: ended?.id ?? .none))
+        cause + "\(counted(queued > 0 ? min(missing, queued) : missing, "allocation")) cannot be placed"
+      noteLack(hasFailed ? .fault : .unplaced, text, of: ended?.id ?? .none)
       return
     }
 
-    let hold: String? = sentence(for: waits.filter { $0.code != .evaluation && !$0.isOfPlacement })
+    let holds = waits.filter { $0.code != .evaluation && !$0.isOfPlacement }
+    let hold: String? = sentence(for: holds)
     if let ended, ended.hasRunOutOfTime {
       note(HealthCondition(.fault, LegacyText.outOfTime, of: ended.id))
     } else if let ended, hasFailed || job.status == .dead {
-      note(HealthCondition(.fault, hold ?? Self.end(of: ended), of: ended.id))
+      note(HealthCondition(.fault, hold ?? Self.end(of: ended), of: ended.id), explaining: holds.first?.code)
     } else if job.status == .dead, isBatch, let stopped = BatchProgress(of: job.spec.value, all).unfinished.last {
       note(HealthCondition(.fault, hold ?? "its work was cut short: \(stopped.desiredDescription)", of: stopped.id))
     } else if job.status == .dead, isBatch {
       // Its allocations were collected.
       counts.wanted = 0
     } else if let hold {
-      note(HealthCondition(deployment?.isActive == true ? .rollout : .unplaced, hold))
+      note(HealthCondition(deployment?.isActive == true ? .rollout : .unplaced, hold), explaining: holds.first?.code)
     } else {
       note(HealthCondition(.waiting, "\(counted(missing, "allocation")) to be placed"))
     }
@@ -296,13 +308,9 @@ final class GroupStatus {
     if evaluations.contains(where: { $0.value.status == .pending && $0.value.triggeredBy == .jobRegister }) {
       note(HealthCondition(.waiting, "the scheduler has not looked at it yet"))
     } else if !isBatch || !evaluations.isEmpty {
-      let text: String = "it runs on no node" + obstacle
-      note(HealthCondition(.unplaced, text))
+      noteLack(.unplaced, "it runs on no node")
     }
   }
-
-  /// Why the group waits, beginning with a colon; empty if it does not any more.
-  private var obstacle: String { sentence(for: waits).map { ": " + $0 } ?? "" }
 
   // MARK: The deployment
 
@@ -348,8 +356,7 @@ final class GroupStatus {
         note(
           HealthCondition(.impaired, "a replacement could not be prepared: \(Self.end(of: standby))", of: standby.id))
       } else if isRetried, job.queued[counts.name] ?? 0 > 0 {
-        let text: String = "a replacement cannot be placed" + obstacle
-        note(HealthCondition(.impaired, text, of: previous.id))
+        noteLack(.impaired, "a replacement cannot be placed", of: previous.id)
       }
     }
   }
@@ -378,8 +385,7 @@ final class GroupStatus {
   private func judgeUnplacedMove(_ live: [Shared<StoredAllocation>]) {
     guard let leaving = live.first(where: { $0.value.desiredTransition.migrate == true }) else { return }
 
-    let text: String = "a replacement cannot be placed" + obstacle
-    note(HealthCondition(.impaired, text, of: leaving.value.id))
+    noteLack(.impaired, "a replacement cannot be placed", of: leaving.value.id)
   }
 
   /// A rollout of templates is the cause of what else is wrong, so it has the last word.
@@ -392,13 +398,13 @@ final class GroupStatus {
     condition = HealthCondition(
       max(condition?.severity ?? severity, severity), (graver.map { $0.text() + "; " } ?? "") + text,
       of: haltedBy ?? graver?.allocation ?? .none)
+    condition?.wait = graver?.wait
   }
 
   private func judgeRollout(outdated: Int, isUnplaced: Bool) {
     let isActive: Bool = deployment?.isActive == true
     if isUnplaced, placed >= counts.wanted, isActive || outdated > 0 {
-      let text: String = "version \(version ?? 0) cannot be placed" + obstacle
-      note(HealthCondition(isActive ? .rollout : .impaired, text))
+      noteLack(isActive ? .rollout : .impaired, "version \(version ?? 0) cannot be placed")
     }
 
     guard let deployment, let group = deployment.taskGroups[counts.name] else { return }
@@ -415,7 +421,7 @@ final class GroupStatus {
     } else if let pause = deployment.operatorStep(for: counts.name, state) {
       // What a canary itself waits for says more.
       let isWaitingForOperator: Bool = deployment.status == .paused || group.healthyAllocs >= group.desiredCanaries
-      note(HealthCondition(isWaitingForOperator ? .rollout : .waiting, pause))
+      note(HealthCondition(isWaitingForOperator ? .rollout : .waiting, pause), explaining: .deployment)
     }
   }
 }

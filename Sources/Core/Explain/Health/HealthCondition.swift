@@ -9,6 +9,8 @@ struct HealthCondition {
   /// The sentence. Only the gravest condition is worded.
   let text: () -> String
   let allocation: Identifier
+  /// The wait that the sentence explains, if any.
+  var wait: WaitCode?
 
   init(_ severity: Severity, _ text: @escaping @autoclosure () -> String, of allocation: Identifier = .none) {
     self.severity = severity

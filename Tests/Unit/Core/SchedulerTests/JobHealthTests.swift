@@ -169,9 +169,11 @@ import Testing
     #expect(brief == "deploying 2/2/2" && health.reason == "a canary: \(refusal)")
     try report(canary, checks: [check(.passing)], healthy: true)
     #expect(brief == "deploying 2/2/2" && health.reason.contains("to be promoted; `serai deployment promote"))
+    #expect(health.reason.ranges(of: "deployment promote").count == 1)
     let old = cluster.running("a").filter { $0.deploymentStatus?.canary != true }[...]
     try report(old, checks: [check(.critical)])
     #expect(brief == "failing 0/2/2", "a deployment hides nothing")
+    #expect(health.reason.ranges(of: "deployment promote").count == 1)
     try report(old, checks: [check(.passing)])
     try cluster.setDeployment(of: "a", .failed)
     try cluster.evaluate("a")
