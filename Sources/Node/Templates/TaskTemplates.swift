@@ -143,11 +143,8 @@ struct TaskTemplates: Sendable {
     let namespace: String = interpolation.values["NOMAD_NAMESPACE"] ?? ""
     let region: String = interpolation.values["NOMAD_REGION"] ?? ""
 
-    // A template may look something up by the value of a variable.
-    let variables = result.sources.answers.compactMap { ($0.reading.answer as? ServerAnswer)?.variable }
-    let redacted = SecretRedactor(
-      secrets: variables.flatMap { $0.items.entries.map { Array($0.value.utf8) } },
-      publicTexts: [rendering.template.embeddedTmpl ?? "", namespace, region])
+    // A template may look something up by a value that it has read.
+    let redacted = await BlockingPool.node.run { () throws(Never) -> SecretRedactor in rendering.redactor(for: result) }
     let missing = result.missing.map { redacted("\($0.withoutSecrets)") }
     let names = result.missing.map { redacted($0.nomadName(namespace: namespace, region: region)) }.sorted()
 

@@ -145,7 +145,8 @@ struct TemplateRendering: Sendable {
     result.missing = rendered.missing.sorted()
     // Before everything is there, an error may come of what stands in for it.
     if let error = rendered.error, result.missing.isEmpty {
-      let redacted = redactor(for: result, answers)
+      // `message` replaces the other answers, which garbles no words.
+      let redacted = redactor(for: result) { $0.redacted == nil }
       result.problem = ClientError(.invalid, redacted(message(of: error, engine, answers, allowance.limits)))
     }
     guard case .limit(let limit, _)? = rendered.error else { return (result, false) }
@@ -177,10 +178,10 @@ struct TemplateRendering: Sendable {
     return start + "it can't take what the \(isVariable ? "variable" : "secret") holds, which is not shown"
   }
 
-  /// For the inputs that `message` cannot replace: keys, tokens, and files, which another template may have written.
-  private func redactor(for result: Result, _ answers: [String: any TemplateAnswer]) -> SecretRedactor {
-    let stored = result.sources.answers.filter { $0.query.subject != nil }.compactMap { answers[$0.query.key] }
-    let keys = stored.filter { $0.redacted == nil }.map(\.content)
+  /// Hides what a rendering has read: answers, tokens, and files, which another template may have written. It blocks on the files.
+  func redactor(for result: Result, hiding isHidden: (any TemplateAnswer) -> Bool = { _ in true }) -> SecretRedactor {
+    let answers = result.sources.answers.compactMap { held.answer(to: $0.query) ?? $0.reading.answer }
+    let values = answers.filter(isHidden).flatMap { $0.secrets }
     let tokens = result.variablesRead.filter { $0.contains("_TOKEN") }.map { Array((variables[$0] ?? "").utf8) }
 
     // An error cannot have quoted a file that is unreadable.
@@ -189,7 +190,8 @@ struct TemplateRendering: Sendable {
     let files = result.sources.files.dropFirst(sourceFiles.count).prefix(Self.mostRedactedFiles).compactMap {
       (try? $0.read()).map { Array($0.prefix(Self.mostRedactedFileBytes)) }
     }
-    return SecretRedactor(secrets: keys + tokens + files, publicTexts: [ownText, name])
+    let scope = ["NOMAD_NAMESPACE", "NOMAD_REGION"].compactMap { interpolation.values[$0] }
+    return SecretRedactor(secrets: values + tokens + files, publicTexts: [ownText, name] + scope)
   }
 
   /// Nil for an inline template, and for a source outside of the task's directories.

@@ -62,6 +62,8 @@ import Testing
     Mistake(
       name: "template-wait",
       blocks: template(#"data = "{{ with nomadVar `nomad/jobs` }}{{ nomadVar (printf `x/%s` .password) }}{{ end }}""#)),
+    Mistake(name: "key-wait", blocks: template(#"data = "{{ key (printf `x/%s` (key `app/password`)) }}""#)),
+    Mistake(name: "file-wait", blocks: template(#"data = "{{ key (printf `x/%s` (file `secrets/env`)) }}""#)),
     Mistake(name: "template-key", blocks: template(#"data = "{{ key \"app/password\" | parseInt }}""#)),
   ]
 
@@ -167,7 +169,7 @@ import Testing
         }
 
         // A task that waits is not a failure yet.
-        if name == "template-wait" { continue }
+        if name.hasSuffix("-wait") { continue }
         try await until("the webhook knows of job \(name)") { receiver.text.withLock { $0.contains("/\(name)@") } }
       }
 
@@ -182,7 +184,8 @@ import Testing
       try await admin.expect("grep -rqa redis-server \(admin.agent.dataFolder)/server")
       try await admin.expect(
         "grep -rlia -e \(Self.halves[0]) -e \(Self.halves[1]) \(admin.agent.dataFolder)/server", code: 1)
-      try await admin.succeeds("job", "stop", "check-path", "check-command", "check-args", "template-wait")
+      try await admin.succeeds(
+        "job", "stop", "check-path", "check-command", "check-args", "template-wait", "key-wait", "file-wait")
     }
   }
 }

@@ -39,6 +39,21 @@ extension VaultGrant: TemplateAnswer {
     }
   }
 
+  var secrets: [[UInt8]] {
+    guard let response else { return [] }
+    return (Self.leaves(of: .object(response.data)) + [response.token ?? ""]).map { Array($0.utf8) }
+  }
+
+  private static func leaves(of value: JSONValue) -> [String] {
+    switch value {
+    case .null, .bool: []
+    case .int, .double: [JSON.text(value)]
+    case .string(let text): [text]
+    case .array(let elements): elements.flatMap(leaves)
+    case .object(let object): object.members.flatMap { leaves(of: $0.value) }
+    }
+  }
+
   var redacted: VaultGrant? {
     guard let json = response?.json else { return nil }
     var copy = self

@@ -11,6 +11,8 @@ extension ConsulAnswer: TemplateAnswer {
     return Binary.encode(answer)
   }
 
+  package var secrets: [[UInt8]] { pairs.map(\.value.bytes) }
+
   package var held: [UInt8]? { content }
 
   package init(held: [UInt8]) throws { self = try Binary.decode(Self.self, from: held) }

@@ -111,6 +111,8 @@ package enum ServerAnswer: TemplateAnswer {
     }
   }
 
+  package var secrets: [[UInt8]] { variable?.items.entries.map { Array($0.value.utf8) } ?? [] }
+
   package var held: [UInt8]? { if case .variables = self { content } else { nil } }
 
   package init(held: [UInt8]) throws { self = .variables(try Binary.decode(NodeVariablesResponse.self, from: held)) }

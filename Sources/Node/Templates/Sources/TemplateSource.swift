@@ -44,6 +44,8 @@ package protocol TemplateAnswer: Sendable {
   var content: [UInt8] { get }
   /// The same with other words in place of secrets; nil where there is nothing to hide.
   var redacted: Self? { get }
+  /// The stored values in it, which no message may quote.
+  var secrets: [[UInt8]] { get }
   /// The form in which it is kept while a newer answer is held back; nil for one that expires.
   var held: [UInt8]? { get }
   /// Reads `held`.

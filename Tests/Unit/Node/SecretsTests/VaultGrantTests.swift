@@ -25,6 +25,12 @@ import VaultAPI
     #expect(grant(["data": ["certificate": "c", "expiration": 1100]]).held == nil)
   }
 
+  @Test func nestedValuesAndTokensAreRedactedFromNames() {
+    let answer = grant(["data": ["data": ["word": "hunter2", "pins": [4711]]], "auth": ["client_token": "s.abcd"]])
+    let redacted = SecretRedactor(secrets: answer.secrets, publicTexts: [])
+    #expect(redacted("word/hunter2/4711/s.abcd") == "word/[redacted]/[redacted]/[redacted]")
+  }
+
   @Test func eachKindOfSecretIsDueBeforeItExpires() {
     #expect((50...60).contains(due(grant(["lease_id": "a", "lease_duration": 100, "renewable": true]))))
     #expect((80...90).contains(due(grant(["lease_id": "a", "lease_duration": 100]))))
