@@ -160,6 +160,7 @@ class JobTests(BrowserTest):
         self.link("Runs").click()
         self.page.locator("tbody a").first.click()
         self.see("to ada", ".log")
+        self.see("mail: to=ada", "table")
 
     def test_the_overview_says_what_is_wrong_and_why(self):
         self.visit("")

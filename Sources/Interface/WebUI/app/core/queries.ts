@@ -3,6 +3,7 @@ import { encoded, jobRoute, Query, quoted, withQuery } from "./api";
 import { Live, live } from "./live";
 import { denied, rights } from "./rights";
 import { settings } from "./session";
+import { jobOf, jobPage } from "./router";
 import { AllocationStub, HostStats, Job, JobName, JobStatus, List, Member, Namespace, NodeStub, NodeUsage, ServerHealth } from "./types";
 
 export const jobStatusTables: string[] = ["jobs", "allocations", "deployments", "evaluations"];
@@ -15,6 +16,13 @@ export function jobStatuses(jobs: JobName[], namespace: string): Live<JobStatus[
   if (jobs.length === 0) return { data: [] };
   const body = { Jobs: jobs.map(({ ID, Namespace }) => ({ ID, Namespace })), IncludeChildren: true };
   return live(withQuery("/v1/jobs/statuses", { namespace }), { tables: jobStatusTables, body });
+}
+
+/** Gives the job of each of these records, a dispatched job with the parameters that label it. */
+export function labelledJobs<Row extends { JobID: string; Namespace: string }>(rows: Row[], namespace: string): (row: Row) => JobName {
+  const launches = new Map(rows.filter((row) => row.JobID.includes("/dispatch-")).map(jobOf).map((job) => [jobPage(job), job]));
+  const known = new Map(jobStatuses([...launches.values()], namespace).data?.map((job) => [jobPage(job), job]));
+  return (row) => known.get(jobPage(jobOf(row))) ?? jobOf(row);
 }
 
 export function jobAllocations(job: JobName): Live<AllocationStub[]> {

@@ -8,7 +8,7 @@ import { withQuery } from "../core/api";
 import { counted, groupBy, mebibytes, megahertz, sum } from "../core/format";
 import { allocationProblem, nodeCapacity, nodeState } from "../core/health";
 import { Live, live } from "../core/live";
-import { allocationsWhere, jobStatusTables, nodes, nodeUsage, serverHealth } from "../core/queries";
+import { allocationsWhere, jobStatusTables, labelledJobs, nodes, nodeUsage, serverHealth } from "../core/queries";
 import { denied, within } from "../core/rights";
 import { jobOf, jobPage, nodePage } from "../core/router";
 import { namespace } from "../core/session";
@@ -49,7 +49,7 @@ function dispatchFindings(jobs: JobStatus[], allocations: AllocationStub[]): Fin
   return jobs.flatMap((job) => {
     const [latest, ...others] = (!job.Stop && byParent.get(jobPage(job))) || [];
     const view = (): Content => [
-      "A launch failed ", <Time at={latest.ModifyTime} />, ". ", <Reason allocation={latest} />,
+      <JobLink job={labelledJobs([latest], latest.Namespace)(latest)} />, " failed ", <Time at={latest.ModifyTime} />, ". ", <Reason allocation={latest} />,
       others.length > 0 && <span class="muted"> and {others.length} more</span>,
     ];
     return latest ? { status: "failed", subject: <JobLink job={job} />, view } : [];

@@ -5,11 +5,10 @@ import { ServerPages, table } from "../components/table";
 import { jobRoute, withQuery } from "../core/api";
 import { sentence } from "../core/format";
 import { live } from "../core/live";
-import { jobStatuses, jobStatusTables } from "../core/queries";
+import { jobStatusTables, labelledJobs } from "../core/queries";
 import { denied, within } from "../core/rights";
-import { jobOf } from "../core/router";
 import { namespace } from "../core/session";
-import { Job, JobStatus, List } from "../core/types";
+import { Job, List } from "../core/types";
 
 interface QueuedJob { Position: number; Namespace: string; JobID: string; Tenant: string; Priority: number; Allocations: number; SubmitTime: number; Reason: string; ExpectedStart: number }
 interface Tenant { Name: string; Usage: number; Resource: string; Running: number; Waiting: number }
@@ -45,8 +44,7 @@ export function queuePage(): JSX.Element {
   const options = { tables: jobStatusTables, denied: denied("read-job", namespace.value) };
   const jobs = pages.live<List<QueuedJob>>(withQuery("/v1/queue/jobs", { namespace: namespace.value }), options);
   const tenants = live<List<Tenant>>(withQuery("/v1/queue/tenants", { namespace: namespace.value }), options).data ?? [];
-  const launches = jobStatuses((jobs.data ?? []).filter((each) => each.JobID.includes("/dispatch-")).map(jobOf), namespace.value).data;
-  const launchOf = ({ JobID, Namespace }: QueuedJob): JobStatus | undefined => launches?.find((job) => job.ID === JobID && job.Namespace === Namespace);
+  const labelled = labelledJobs(jobs.data ?? [], namespace.value);
   return (
     <Page title="Queue">
       {loaded(jobs, (rows) => table({
@@ -55,7 +53,7 @@ export function queuePage(): JSX.Element {
         empty: `No jobs are waiting${within(namespace.value)}.`,
         columns: [
           ["Place", (each) => each.Position > 0 && each.Position, (each) => each.Position || Number.MAX_SAFE_INTEGER],
-          ["Job", (each) => <JobLink job={launchOf(each) ?? jobOf(each)} />],
+          ["Job", (each) => <JobLink job={labelled(each)} />],
           ["Tenant", (each) => each.Tenant],
           ["Priority", (each) => each.Priority],
           ["Allocations", (each) => each.Allocations],

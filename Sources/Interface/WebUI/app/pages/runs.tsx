@@ -1,15 +1,16 @@
 // Run records: how a job's tasks ended, also after their allocations are gone.
 import { h } from "preact";
-import { Badge, Content, Facts, loaded, Section, Time } from "../components/basics";
+import { Badge, Content, Facts, jobLabel, loaded, Section, Time } from "../components/basics";
 import { Moment } from "../components/events";
 import { aboutTask } from "../components/health";
 import { Select } from "../components/inputs";
 import { Output } from "../components/log";
-import { table } from "../components/table";
+import { Column, table } from "../components/table";
 import { jobRoute, withQuery } from "../core/api";
 import { bytes, duration, epoch, fromBase64, shortID } from "../core/format";
 import { exitText } from "../core/health";
 import { Live, live } from "../core/live";
+import { labelledJobs } from "../core/queries";
 import { denied } from "../core/rights";
 import { jobPage, parameter, setParameters } from "../core/router";
 import { JobName } from "../core/types";
@@ -18,6 +19,7 @@ interface Run {
   AllocID: string;
   Task: string;
   Attempt: number;
+  Namespace: string;
   JobID: string;
   JobVersion: number;
   NodeName: string;
@@ -67,13 +69,13 @@ function logTail(name: string, encoded: string | null): Content {
   return [<h3>End of {name}</h3>, <Output text={new TextDecoder().decode(fromBase64(encoded))} />];
 }
 
-function details(title: string, run: Run): Content {
+function details(title: string, run: Run, job: JobName): Content {
   return (
     <Section key={nameOf(run)} title={title}>
       <p><Badge status={run.Outcome} /> {aboutTask(run.Task, explanation(run))}</p>
       <Facts
         facts={[
-          ["Ended", <Moment at={run.FinishedAt} />], ["Job", run.JobID], ["Version", run.JobVersion],
+          ["Ended", <Moment at={run.FinishedAt} />], ["Job", jobLabel(job)], ["Version", run.JobVersion],
           ["Allocation", <code>{shortID(run.AllocID)}</code>], ["Node", run.NodeName], ["Attempt", run.Attempt],
           ["Duration", wallTime(run)], ["CPU time", wallTime(run) && duration(run.CPUTime / 1e6)], ["Peak memory", memory(run)],
         ]}
@@ -104,17 +106,20 @@ export function runsTab(job: JobName): Content {
   return loaded(jobRuns(job), (runs) => {
     const chosen = runs.find((run) => nameOf(run) === parameter("run"));
     const failure = runs.find(isFailure);
+    const labelled = labelledJobs(runs, job.Namespace);
+    const launch: Column<Run>[] = runs.some((run) => run.JobID !== job.ID) ? [["Launch", (run) => jobLabel(labelled(run))]] : [];
     const only = parameter("outcome");
     return [
-      chosen ? details("Run", chosen) : failure && details("Latest failure", failure),
+      chosen ? details("Run", chosen, labelled(chosen)) : failure && details("Latest failure", failure, labelled(failure)),
       <Section title="Recorded runs">
         {table({
           rows: only ? runs.filter(isFailure) : runs,
           empty: "No such run is recorded. A run is recorded when a task ends.",
-          search: (run) => `${run.JobID} ${run.AllocID} ${run.Task} ${run.NodeName} ${run.Outcome}`,
+          search: (run) => `${run.JobID} ${jobLabel(labelled(run))} ${run.AllocID} ${run.Task} ${run.NodeName} ${run.Outcome}`,
           tools: <Select label="Outcome" value={only} options={[["", "Any outcome"], ["failed", "Failures"]]} change={(value) => setParameters({ outcome: value })} />,
           columns: [
             ["Ended", (run) => <a href={withQuery(`${jobPage(job)}/runs`, { run: nameOf(run), outcome: only })}><Time at={run.FinishedAt} /></a>, (run) => epoch(run.FinishedAt)],
+            ...launch,
             ["Task", (run) => run.Task],
             ["Version", (run) => run.JobVersion],
             ["Outcome", (run) => <Badge status={run.Outcome} />, (run) => run.Outcome],
