@@ -102,10 +102,15 @@ class Commands:
                 return lambda: self._terminal.scale(api, current, step["Group"], step["Amount"], step["Time"])
             case "scale":
                 return lambda: api.put(f"{job}/scale", {"Count": step["Amount"], "Target": {"Group": GROUPS[step["Group"]]}})
+            case "stop" | "purge" if not self._cluster.is_nomad:
+                return lambda: self._terminal.stop(api, step["Job"], step["Action"] == "purge", step["Time"])
             case "stop":
                 return lambda: api.send("DELETE", job)
             case "purge":
                 return lambda: api.send("DELETE", f"{job}?purge=true")
+            case "dispatch" if not self._cluster.is_nomad:
+                parent = api.get(job)
+                return lambda: self._terminal.dispatch(api, parent, step["Time"])
             case "dispatch":
                 return lambda: api.put(f"{job}/dispatch")
             case "sweep":
@@ -134,6 +139,8 @@ class Commands:
             return None
 
         body = {"DeploymentID": deployment["ID"]}
+        if step["Action"] == "promote" and not self._cluster.is_nomad:
+            return lambda: self._terminal.promote(api, deployment, step["Time"])
         if step["Action"] == "promote":
             return lambda: api.put(f"deployment/promote/{deployment['ID']}", body | {"All": True})
         return lambda: api.put(f"deployment/fail/{deployment['ID']}", body)
@@ -142,6 +149,8 @@ class Commands:
         task = self._witness.target(step)
         if task is None:
             return None
+        if step["Action"] == "stopAllocation" and not self._cluster.is_nomad:
+            return lambda: self._terminal.stop_allocation(api, task, step["Time"])
         if step["Action"] == "stopAllocation":
             return lambda: api.put(f"allocation/{task.allocation}/stop")
         if step["Action"] == "moveAllocation":
@@ -151,6 +160,8 @@ class Commands:
     def _prepare_for_node(self, api: API, step: Record) -> Request:
         node = self._cluster.registration(self._cluster.nodes[step["Node"]])["ID"]
         match step["Action"]:
+            case "drain" if not self._cluster.is_nomad:
+                return lambda: self._terminal.drain(api, node, step)
             case "drain":
                 # The API takes nanoseconds, and any negative number for -force.
                 return lambda: api.put(f"node/{node}/drain", {"DrainSpec": {"Deadline": step["Amount"] * 1_000_000}})

@@ -1,4 +1,4 @@
-"""Runs the commands that wait for a job as an operator would, and keeps their exit statuses for exits.py."""
+"""Runs the commands that wait for tasks as an operator would, and keeps their exit statuses for exits.py."""
 
 import json
 import re
@@ -8,12 +8,13 @@ from pathlib import Path
 
 from agents import PORT, APIError
 from api import API, Refusal
-from exits import Exit, Goal
+from exits import Claim, Exit, Goal
 from history import GROUPS, History, Milliseconds, Record
 from threads import spawn
+from witness import Task
 
 # A command prints one of these once the servers have taken its change.
-ACCEPTED: re.Pattern[str] = re.compile("Monitoring evaluation|registration successful|Registered job|No changes")
+ACCEPTED: re.Pattern[str] = re.compile(r"Monitoring evaluation|registration successful|Registered job|No changes|drain strategy set|Dispatched Job ID *= (?P<launch>\S+)")
 REFUSED: re.Pattern[str] = re.compile(r"response code: 4\d\d")
 # A restart ends by its job's healthy_deadline, long before this.
 RESTART_SECONDS: int = 120
@@ -35,17 +36,17 @@ class Terminal:
         site.mkdir(exist_ok=True)
         (site / "job.json").write_text(json.dumps({"Job": job}))
 
-        goals: list[Goal] = []
-        returns_early = not applies and (shape["Prerequisite"] or shape["MaxParallel"] == 0)
-        # Of a system job's groups, all but one may have no feasible node.
-        runs_every_group = shape["Kind"] == "service" or (shape["Kind"] == "system" and len(shape["Groups"]) == 1)
-        if runs_every_group and not returns_early:
-            goals = [Goal(number, group["Count"], group["Release"]) for number, group in enumerate(shape["Groups"])]
+        is_batch = shape["Kind"] in ("batch", "sysbatch")
+        returns_early = shape["Launch"] != "once" or (not applies and (is_batch or shape["Prerequisite"] or shape["MaxParallel"] == 0))
+        goals = [Goal(number, group["Count"], group["Release"]) for number, group in enumerate(shape["Groups"])]
+        if returns_early or not _runs_every_group(shape):
+            goals = []
 
+        claim = Claim.WORKING if is_batch else Claim.SERVING
         if applies:
-            self._start(api, "apply", ["-name", "tour", str(site)], job["ID"], goals, began)
+            self._start(api, ["-name", "tour", str(site)], Exit("apply", job["ID"], goals, began, claim))
         else:
-            self._start(api, "job run", ["-json", str(site / "job.json")], job["ID"], goals, began)
+            self._start(api, ["-json", str(site / "job.json")], Exit("job run", job["ID"], goals, began, claim))
 
     def scale(self, api: API, job: Record, group: int, count: int, began: Milliseconds) -> None:
         counts = {GROUPS.index(each["Name"]): each["Count"] for each in job["TaskGroups"]} | {group: count}
@@ -53,7 +54,29 @@ class Terminal:
         waits = job["Type"] == "service" and deploys and not job.get("Dependency")
 
         goals = [Goal(number, wanted) for number, wanted in counts.items()] if waits else []
-        self._start(api, "job scale", [job["ID"], GROUPS[group], str(count)], job["ID"], goals, began)
+        self._start(api, [job["ID"], GROUPS[group], str(count)], Exit("job scale", job["ID"], goals, began))
+
+    def promote(self, api: API, deployment: Record, began: Milliseconds) -> None:
+        # The nodes of a system job may become fewer, so only one instance of each group is certain.
+        goals = [Goal(GROUPS.index(name), min(group["DesiredTotal"], 1)) for name, group in deployment["TaskGroups"].items()]
+        self._start(api, [deployment["ID"]], Exit("deployment promote", deployment["JobID"], goals, began))
+
+    def dispatch(self, api: API, job: Record, began: Milliseconds) -> None:
+        # A gang is complete when its leader is.
+        groups = [each for each in job["TaskGroups"] if each.get("Leader")] or job["TaskGroups"]
+        goals = [Goal(GROUPS.index(each["Name"]), each["Count"]) for each in groups]
+        self._start(api, ["-wait", job["ID"]], Exit("job dispatch", job["ID"], goals, began, Claim.FINISHED))
+
+    def stop(self, api: API, job: str, purges: bool, began: Milliseconds) -> None:
+        self._start(api, ["-purge", job] if purges else [job], Exit("job stop", job, [], began, Claim.STOPPING, {"Job": job}))
+
+    def stop_allocation(self, api: API, task: Task, began: Milliseconds) -> None:
+        self._start(api, [task.allocation], Exit("alloc stop", task.job, [], began, Claim.STOPPING, {"Allocation": task.allocation}))
+
+    def drain(self, api: API, node_id: str, step: Record) -> None:
+        deadline = step["Amount"]
+        flag = f"-deadline={deadline}ms" if deadline > 0 else "-force" if deadline < 0 else "-no-deadline"
+        self._start(api, ["-enable", "-yes", flag, node_id], Exit("node drain", node_id, [], step["Time"], Claim.GONE, {"Node": step["Node"]}))
 
     def restart_services(self, api: API) -> bool:
         """Restarts all services at once, and returns whether the commands have ended. The promises do not hold during that."""
@@ -71,26 +94,26 @@ class Terminal:
 
             began = self._history.now()
             process = self._launch(api, "job restart", ["-yes", "-force", "-batch-size", "100%", job["ID"]])
-            threads.append(self._follow(process, Exit("job restart", job["ID"], goals, began, 0, 0, "")))
+            threads.append(self._follow(process, Exit("job restart", job["ID"], goals, began)))
 
         for thread in threads:
             thread.join(RESTART_SECONDS)
         return not any(thread.is_alive() for thread in threads)
 
-    def _start(self, api: API, command: str, arguments: list[str], job: str, goals: list[Goal], began: Milliseconds) -> None:
+    def _start(self, api: API, arguments: list[str], record: Exit) -> None:
         """Returns when the change is accepted, and raises like a request of `API` if it is not."""
-        process = self._launch(api, command, arguments)
-        output = ""
+        process = self._launch(api, record.command, arguments)
         for line in process.stdout:
-            output += line
-            if ACCEPTED.search(line):
-                self._follow(process, Exit(command, job, goals, began, 0, 0, output))
+            record.output += line
+            if accepted := ACCEPTED.search(line):
+                record.job = accepted["launch"] or record.job
+                self._follow(process, record)
                 return
 
         if process.wait() != 0:
             # A rollback between the plan of `apply` and its registration is no fault of the job's file.
-            is_refused = REFUSED.search(output) and "modify index" not in output
-            raise (Refusal if is_refused else APIError)(f"{command}: {output.strip()[-500:]}")
+            is_refused = REFUSED.search(record.output) and "modify index" not in record.output
+            raise (Refusal if is_refused else APIError)(f"{record.command}: {record.output.strip()[-500:]}")
 
     def _launch(self, api: API, command: str, arguments: list[str]) -> subprocess.Popen[str]:
         return subprocess.Popen(
@@ -107,3 +130,8 @@ class Terminal:
             self.exits.append(record)
 
         return spawn(finish)
+
+
+def _runs_every_group(shape: Record) -> bool:
+    """Of a system job's groups, all but one may have no feasible node. A gang's leader may end before the others start."""
+    return len(shape["Groups"]) == 1 or (shape["Kind"] in ("service", "batch") and not shape["HasLeader"])
