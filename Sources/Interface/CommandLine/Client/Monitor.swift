@@ -42,8 +42,8 @@ struct Monitor {
       return JobExitStatus.failed
     }
 
-    let watch = VerdictWatch(
-      JobIdentity(evaluation.namespace, evaluation.jobID), since: evaluation.createIndex, invocation)
+    let job = JobIdentity(evaluation.namespace, evaluation.jobID)
+    let watch = VerdictWatch(job, since: evaluation.createIndex, invocation)
     var deploymentID = evaluation.deploymentID
 
     // That no node is feasible is no failed placement for a system job, so only the verdict tells.
@@ -53,7 +53,10 @@ struct Monitor {
       let verdict = try watch.wait(while: \.isAboutPlacement)
       if verdict.map({ $0.outcome == .blocked && $0.isAboutPlacement }) ?? hasFailures {
         if hasFailures { printFailedPlacements(of: evaluation) } else if let verdict { watch.report(verdict) }
-        return JobExitStatus.blocked
+
+        // Scripts for Nomad register system jobs before their nodes exist.
+        let awaitsNodes = try !hasFailures && client.health(of: job)?.wanted == 0
+        return awaitsNodes ? JobExitStatus.succeeded : JobExitStatus.blocked
       }
 
       if deploymentID.isNone { deploymentID = verdict?.deploymentID ?? Identifier.none }
