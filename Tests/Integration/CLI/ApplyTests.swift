@@ -140,6 +140,11 @@ import Testing
       try migrate("true")
       try await agent.succeeds("apply", site)
       #expect(try await agent.get("/v1/job/api/health")["Status"] == "healthy")
+
+      // The service is unchanged, and the migration runs long enough to count as available.
+      try migrate("sleep 12; exit 4")
+      let late = try await agent.serai("apply", site)
+      #expect(late.code == 1 && late.errors.contains("exited with status 4"), "\(late)")
     }
   }
 
@@ -171,16 +176,39 @@ import Testing
     }
   }
 
+  @Test func aSystemJobWithoutNodesIsRunButReplacesNothing() async throws {
+    try await withSite { agent, site in
+      try agent.scratch.write("site/data.hcl", "type = \"host\"\nname = \"data\"\nplugin_id = \"mkdir\"")
+      let volume = "volume \"data\" {\n type = \"host\"\n source = \"data\"\n}"
+      let file = try agent.scratch.write("site/job.hcl", Self.service("old", group: volume))
+      try await agent.succeeds("apply", site)
+
+      for group in [Self.nowhere + volume, Self.nowhere] {
+        try agent.scratch.write("site/job.hcl", shellJob("new", type: "system", script: "true", group: group))
+        let applied = try await agent.serai("apply", "-prune", site)
+        #expect(applied.code == 2 && applied.errors.contains("\"old\" is not pruned"), "\(applied)")
+      }
+
+      let run = try await agent.serai("job", "run", file)
+      #expect(run.code == 0 && run.errors.contains("it runs on no node"), "\(run)")
+    }
+  }
+
   @Test func aVolumeIsReleasedBeforeItsNextWriterStarts() async throws {
     try await withSite { agent, site in
       try agent.scratch.write("site/data.hcl", "type = \"host\"\nname = \"data\"\nplugin_id = \"mkdir\"")
       let volume = "volume \"data\" {\n type = \"host\"\n source = \"data\"\n}"
       let dependency = "dependency {\n job { name = \"absent\" }\n}\n"
+
+      // The node has no capacity for both jobs.
+      let node = try await agent.get("/v1/nodes?resources=true").arrayValue?.first
+      let diskMB = try #require(node?["NodeResources"]?["Disk"]?["DiskMB"]?.intValue)
+      let disk = "ephemeral_disk { size = \(diskMB / 2 + 1) }\n"
       let steps: [(name: String, obstacle: String, status: Int32)] = [
         ("old", "", 0), ("new", Self.nowhere, 2), ("new", dependency, 2), ("new", "", 0),
       ]
       for (name, obstacle, status) in steps {
-        try agent.scratch.write("site/db.hcl", Self.service(name, group: obstacle + volume))
+        try agent.scratch.write("site/db.hcl", Self.service(name, group: obstacle + disk + volume))
         let outcome = try await agent.serai("apply", "-prune", site)
         #expect(
           outcome.code == status && outcome.errors.contains("\"old\" is not pruned") == (status != 0), "\(outcome)")

@@ -12,6 +12,33 @@ extension DryRun {
     let leaving = stoppingAllocations + allocationsBeingReplaced(of: job)
     guard !leaving.isEmpty else { return false }
 
+    var future = self
+    do {
+      try future.end(leaving, inPlanOf: job)
+    } catch {
+      assertionFailure("the state refused to end its own allocations: \(error)")
+      return false
+    }
+
+    let waits = future.waits(of: future.cluster.state.reader.job(job.key) ?? job)
+    return !waits.byGroup.values.joined().contains(where: \.isOfPlacement)
+  }
+
+  /// Stops a job in the copy, and frees what it and other stopping allocations hold.
+  package mutating func leaveOut(_ key: JobKey) throws(StateError) {
+    guard let job = cluster.state.reader.job(key), !job.isStopped else { return }
+
+    var entry = JobDeregistration()
+    entry.namespace = key.namespace
+    entry.jobID = key.id
+    try apply(.jobDeregistration(entry))
+
+    _ = try run(job.spec.value, because: .jobDeregister)
+    try end(stoppingAllocations, inPlanOf: job)
+  }
+
+  /// - Parameter job: the job of those allocations that have not been told to stop yet.
+  private mutating func end(_ leaving: [StoredAllocation], inPlanOf job: StoredJob) throws(StateError) {
     var plan = PlanResult()
     plan.namespace = job.key.namespace
     plan.jobID = job.key.id
@@ -31,17 +58,8 @@ extension DryRun {
       reports.updates.append(report)
     }
 
-    var future = self
-    do {
-      if !plan.changes.isEmpty { try future.apply(.planResult(plan)) }
-      try future.apply(.allocationClientUpdates(reports))
-    } catch {
-      assertionFailure("the state refused to end its own allocations: \(error)")
-      return false
-    }
-
-    let waits = future.waits(of: future.cluster.state.reader.job(job.key) ?? job)
-    return !waits.byGroup.values.joined().contains(where: \.isOfPlacement)
+    if !plan.changes.isEmpty { try apply(.planResult(plan)) }
+    if !reports.updates.isEmpty { try apply(.allocationClientUpdates(reports)) }
   }
 
   /// Of all jobs. A silent node reports no end, and neither does a task that hangs.

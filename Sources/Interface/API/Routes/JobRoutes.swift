@@ -68,7 +68,8 @@ let jobRoutes: [Route] = [
     var body = try request.requiredBody(JobPlanRequest.self)
     try sameJob(request, body.job)
     if let job = body.job { body.job = request.placed(job, body.namespace) }
-    let plan: JobPlanResponse = try await context.theServer().dryRuns.plan(body, namespace: request.namespace) {
+    let absent = try jobsToLeaveOut(request)
+    let plan = try await context.theServer().dryRuns.plan(body, namespace: request.namespace, without: absent) {
       request.allows(.readJob, on: $0)
     }
     return try request.json(plan, headers: request.indexHeaders(plan.index))
@@ -310,4 +311,16 @@ extension StoredJob {
     }
     return diff
   }
+}
+
+/// The jobs of `?without=`. A job that the token may not read is treated like a job that does not exist.
+private func jobsToLeaveOut(_ request: APIRequest) throws(APIError) -> [JobKey] {
+  var keys: Set<JobKey> = []
+  for name in (request.query["without"] ?? "").split(separator: " ") {
+    let parts = name.split(separator: "/", maxSplits: 1).map(String.init)
+    guard parts.count == 2 else { throw .badRequest("without takes namespace/job, not \"\(name)\"") }
+
+    if request.allows(.readJob, on: parts[0]) { keys.insert(JobKey(parts[0], parts[1])) }
+  }
+  return keys.sorted()
 }

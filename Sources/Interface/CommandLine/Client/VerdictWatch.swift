@@ -40,7 +40,7 @@ struct VerdictWatch {
   private static let mostMessages: Int = 12
 
   private let job: JobIdentity
-  private var query: [String: String]
+  private let query: [String: String]
   private let invocation: Invocation
 
   /// - Parameter index: of the registration that is awaited.
@@ -59,13 +59,6 @@ struct VerdictWatch {
   /// Nil from Nomad and from servers up to 0.4, which give no verdicts.
   func current() throws -> JobVerdict? {
     try invocation.client.optional("/v1/job/\(job.id.pathEncoded)/verdict", query, namespace: job.namespace)
-  }
-
-  /// Whether a blocked job would get on if these jobs were stopped.
-  func wouldAdvance(without others: [JobIdentity]) throws -> Bool {
-    var forecast = self
-    forecast.query["without"] = others.map { "\($0.namespace)/\($0.id)" }.joined(separator: " ")
-    return try forecast.current()?.outcome == .pending
   }
 
   /// Prints what the job waits for, until the verdict is no longer `pending`.

@@ -35,10 +35,13 @@ public struct DryRuns: Subsystem {
   }
 
   /// What registering the job would do.
-  /// - Parameter mayRead: whether the caller may see the jobs of a namespace.
-  public func plan(_ request: JobPlanRequest, namespace: String, mayRead: (String) -> Bool = { _ in false })
-    async throws(ServerError) -> JobPlanResponse
-  {
+  /// - Parameters:
+  ///   - absent: jobs that count as stopped and ended.
+  ///   - mayRead: whether the caller may see the jobs of a namespace.
+  public func plan(
+    _ request: JobPlanRequest, namespace: String, without absent: [JobKey] = [],
+    mayRead: (String) -> Bool = { _ in false }
+  ) async throws(ServerError) -> JobPlanResponse {
     var (job, warnings) = try admission.admitted(request.job, namespace: namespace)
     try admission.rehearse(&job)
     let refresh: ImageRefresh =
@@ -48,7 +51,14 @@ public struct DryRuns: Subsystem {
     if job.stop == false { job.stop = nil }
     let namesJobs: Bool = mayRead(job.key.namespace)
     var response: JobPlanResponse = try await run { [job] dryRun, cancellation throws(ServerError) in
-      try planResponse(for: job, &dryRun, withDiff: request.diff, namesJobs: namesJobs) { cancellation.isCancelled }
+      for key in absent where !cancellation.isCancelled {
+        do { try dryRun.leaveOut(key) } catch {
+          throw ServerError(.invalid, "job \"\(key.id)\" cannot be left out: \(error)")
+        }
+      }
+      return try planResponse(for: job, &dryRun, withDiff: request.diff, namesJobs: namesJobs) {
+        cancellation.isCancelled
+      }
     }
     let unread: String = response.hideWork(otherThan: job.key, unless: mayRead)
     let deferrals: [String] = job.preparationWarnings(for: response.annotations)

@@ -191,20 +191,14 @@ struct ApplyRun {
   private mutating func releaseVolumes(for planned: PlannedJob) throws {
     let current = planned.isNew ? nil : planned.current
     let isWriter: (Succession) -> Bool = { $0.takesOverVolume(after: current) }
-    guard !predecessors(of: planned, where: isWriter).isEmpty else { return }
+    guard let writer = predecessors(of: planned, where: isWriter).first else { return }
 
-    // The old job is stopped only for a successor that can start at once.
-    if let failure = try plannedAfterPrerequisites(planned).plan?.failedTGAllocs.min(by: { $0.key < $1.key }) {
-      // Where the scheduler keeps the two apart, the successor may be queued, and `stopBlockers` decides.
-      guard let writer = predecessors(of: planned, where: { isWriter($0) && !$0.areWritersKeptApart }).first else {
-        return
-      }
-
-      let refusal: String =
-        "Job \"\(planned.job.id)\" is not registered: it takes over a volume of job \"\(writer.key.id)\", "
-        + "but its group \"\(failure.key)\" cannot be placed:"
-      throw CommandFailure(
-        Printed(list: [refusal] + placementFailureLines(failure.value)), status: JobExitStatus.blocked)
+    // The old job is stopped only for a successor that can then start at once.
+    try awaitPrerequisites(of: planned)
+    let obstacles = try planned.obstacles(without: predecessors(of: planned) { _ in true }.map(\.key))
+    guard obstacles.isEmpty else {
+      let refusal = "Job \"\(planned.job.id)\" is not registered: it takes over a volume of job \"\(writer.key.id)\"."
+      throw CommandFailure(Printed(list: [refusal] + obstacles), status: JobExitStatus.blocked)
     }
 
     for leftover in predecessors(of: planned, where: isWriter) {
@@ -222,8 +216,8 @@ struct ApplyRun {
     }
   }
 
-  /// Plans a job that is not registered yet, once its `dependency` blocks would let it start.
-  private mutating func plannedAfterPrerequisites(_ planned: PlannedJob) throws -> PlannedJob {
+  /// Waits until the `dependency` blocks of a job that is not registered yet would let it start.
+  private mutating func awaitPrerequisites(of planned: PlannedJob) throws {
     let prerequisites = planned.job.prerequisites
     if !prerequisites.isEmpty { terminal.print("Waiting for the jobs that job \"\(planned.job.id)\" depends on") }
     for registration in registrations where prerequisites.contains(registration.planned.job.identity) {
@@ -234,7 +228,7 @@ struct ApplyRun {
       // This is read before the plan is made, or a job that ends in between would seem to hold the successor for good.
       let others = try prerequisites.compactMap(planned.invocation.client.health)
       let fresh = try PlannedJob(planned.entry, invocation, waitsForSettings: false)
-      guard fresh.isHeldByOtherJobs else { return fresh }
+      guard fresh.isHeldByOtherJobs else { return }
 
       let hasFailed = fresh.plan?.waitReasons.values.contains(.dependencyFailed) == true
       guard !hasFailed, others.contains(where: { $0.status == .running }) else {
@@ -260,21 +254,23 @@ struct ApplyRun {
   }
 
   /// Stops the jobs whose ports, volumes or capacity a blocked job needs, if the scheduler would then place it.
-  /// - Returns: whether the job can now be placed.
+  /// - Returns: whether a job was stopped.
   private mutating func stopBlockers(of registration: Registration) throws -> Bool {
     var blockers = predecessors(of: registration.planned) { _ in true }
-    guard !blockers.isEmpty, try registration.watch.wouldAdvance(without: blockers.map(\.key)) else { return false }
+    guard !blockers.isEmpty, try registration.planned.obstacles(without: blockers.map(\.key)).isEmpty else {
+      return false
+    }
 
     // As many as possible keep running.
     for candidate in blockers {
       let others = blockers.filter { $0.key != candidate.key }
-      if try registration.watch.wouldAdvance(without: others.map(\.key)) { blockers = others }
+      if try registration.planned.obstacles(without: others.map(\.key)).isEmpty { blockers = others }
     }
 
     for blocker in blockers {
       try pruneEarly(blocker, for: registration.planned, needing: "the port, volume or capacity")
     }
-    return true
+    return !blockers.isEmpty
   }
 
   private mutating func pruneEarly(_ leftover: AppliedJobs.Leftover, for planned: PlannedJob, needing need: String)

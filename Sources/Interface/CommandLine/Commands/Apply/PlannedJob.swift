@@ -88,6 +88,25 @@ struct PlannedJob {
     }
   }
 
+  /// What would keep the job from being placed even if these jobs had ended, as lines of text. Empty if it would fit.
+  func obstacles(without others: [JobIdentity]) throws -> [String] {
+    var request = JobPlanRequest()
+    request.job = job
+    let query = ["without": others.map { "\($0.namespace)/\($0.id)" }.joined(separator: " ")]
+
+    let forecast: JobPlanResponse = try invocation.client.put(
+      "/v1/job/\(job.id.pathEncoded)/plan", query, body: request)
+    if let (group, metric) = forecast.failedTGAllocs.min(by: { $0.key < $1.key }) {
+      return ["Its group \"\(group)\" cannot be placed:"] + placementFailureLines(metric)
+    }
+
+    // That no node is feasible is no failed placement for a system job.
+    let fitsNowhere = job.taskGroups.allSatisfy { group in
+      group.count == 0 || [WaitCode.constraints, .volume].contains(forecast.waitReasons[group.name] ?? "")
+    }
+    return fitsNowhere ? ["It has no feasible node."] : []
+  }
+
   /// Registers exactly what was planned: a job that has changed since then is refused.
   func register() throws -> JobRegisterResponse {
     var request: JobRegisterRequest = .init()

@@ -20,31 +20,12 @@ struct Succession {
     }
   }
 
-  /// Whether the scheduler itself never lets both jobs write to one volume.
-  var areWritersKeptApart: Bool {
-    pairs.allSatisfy { pair in
-      pair.old.sharesPort(with: pair.new)
-        || pair.new.writtenVolumes(sharedWith: pair.old).allSatisfy {
-          $0.isCSI || $0.accessMode.hasSuffix("single-writer")
-        }
-    }
-  }
-
   private var pairs: [(old: TaskGroup, new: TaskGroup)] {
     old.taskGroups.flatMap { holder in new.taskGroups.map { (holder, $0) } }
   }
 }
 
 extension TaskGroup {
-  fileprivate func sharesPort(with other: TaskGroup) -> Bool {
-    !staticPortNumbers.isDisjoint(with: other.staticPortNumbers)
-  }
-
-  private var staticPortNumbers: Set<Int> {
-    let all = networks + tasks.flatMap { $0.resources?.networks ?? [] }
-    return Set(all.flatMap(\.reservedPorts).map(\.value))
-  }
-
   /// Without the volumes that it expects to share with other writers.
   fileprivate var writtenVolumes: [VolumeRequest] {
     count == 0 ? [] : volumes.values.filter { !$0.readOnly && !$0.accessMode.hasSuffix("multi-writer") }
