@@ -99,6 +99,32 @@ func volumeBlocks(_ source: String = "data", _ more: String = "") -> (group: Str
     }
   }
 
+  @Test func aDownloadDelaysNeitherAStartNorTheSwitchOfAMove() async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await MovingCluster(scratch)
+      let blocks = volumeBlocks()
+      let script = "cd /data; touch started; until [ -e release ]; do sleep 0.1; done"
+      try scratch.write(
+        "job.hcl", shellJob("work", type: "batch", script: script, group: blocks.group, task: blocks.task))
+
+      let source = cluster.path(on: 0)
+      func whileDownloading(_ step: String, until condition: String) async throws {
+        let reader = "first; { \(step); until \(condition); do sleep 0.1; done; } >&2 </dev/null; cat"
+        try await Operator(agent: cluster.server).expect(
+          Self.functions + "serai volume export data - | { \(reader); } | tar -xO ./rows | wc -c", prints: "40000000\n")
+      }
+
+      try await scratch.shell("head -c 40000000 /dev/zero >\(source)/rows")
+      try await whileDownloading("serai job run -detach job.hcl", until: "[ -e \(source)/started ]")
+
+      // The move waits for the batch job, which ends during the download.
+      try await cluster.server.succeeds("volume", "move", "-detach", "data")
+      try await cluster.waitForPhase("waiting")
+      try await whileDownloading("touch \(source)/release", until: "[ -e \(cluster.path(on: 1))/release ]")
+      #expect(try await cluster.settle() == 1)
+    }
+  }
+
   @Test func eachDirectionNeedsItsRightAndAnImportAnIdleVolume() async throws {
     try await Scratch.with { scratch in
       try await scratch.shell("mkdir fixed in; echo rows >in/file; tar -C in -czf in.tgz .")

@@ -38,6 +38,11 @@ package struct VolumeArchiver: Sendable {
     -> VolumeArchiveStatus
   {
     try await withTree(delayingStarts: false) { tree in
+      // An archive without the data would replace the last good backup.
+      guard !Files.exists("\(info.path)/\(TarImport.stagingName)") else {
+        throw ClientError(.conflict, "an import into it has failed, so it lacks its data: import again")
+      }
+
       var export = VolumeExport(tree, of: self, to: channel, report: report)
       return try await export.run(isLive: isLive)
     }

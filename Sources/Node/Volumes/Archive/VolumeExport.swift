@@ -55,7 +55,8 @@ struct VolumeExport {
     if isLive {
       try await archive.add(tree)
     } else {
-      if await !writers().isEmpty { try await prepare() }
+      // A volume without writers is copied too, or its tasks could not start until the download ends.
+      try await prepare()
       try await send(try await captureWhileFrozen())
     }
 

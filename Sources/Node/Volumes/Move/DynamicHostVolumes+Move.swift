@@ -78,7 +78,8 @@ extension DynamicHostVolumes {
     senderMemories[volume.id] = memory
 
     try await TreeSender.send(over: stream, isLive: !request.isFinal, memory: memory) { [locks] in
-      try locks.requireUnlocked(volume.name)
+      // The job is down during the last pass, so that pass does not wait for the download of an export.
+      if !request.isFinal || locks.delaysStarts(volume.name) { try locks.requireUnlocked(volume.name) }
       return FileTree(volume: try .open(volume.hostPath, .directory))
     }
   }
@@ -125,6 +126,8 @@ extension DynamicHostVolumes {
   }
 
   private func deleteCopy(_ volume: DynamicHostVolume, after move: HostVolumeMove) async throws(ClientError) {
+    // An export that began before the switch may still read this copy.
+    try locks.requireUnlocked(volume.name)
     await copies.removeValue(forKey: volume.id)?.stop()
 
     if await existingPath(of: volume) != nil {
