@@ -37,6 +37,7 @@ import Testing
       for remedy in ["serai volume recover -empty data", "tar -C away -c . | serai volume import data -"] {
         try await user.expect("seq 999 | serai volume import data -", code: 1)
         try await until("the import has failed") { try await cluster.volume()["State"] == "unavailable" }
+        try await user.expect("serai volume export data backup.tar", code: 1, says: "lacks its data")
         try await user.expect(remedy)
         try await until("the volume is ready") { try await cluster.volume()["State"] == "ready" }
       }
@@ -48,6 +49,35 @@ import Testing
 
       let purge = "serai operator api -X PUT /v1/node/\(cluster.nodes[1])/purge </dev/null >&2"
       try await user.expect(purge, says: "had the only copy of volume")
+    }
+  }
+
+  @Test func aVolumeThatWasCreatedAgainAfterTheSnapshotKeepsItsPlace() async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await MovingCluster(scratch)
+      let server = cluster.server
+      let user = Operator(agent: server)
+      let deleteOld = "serai volume delete -type host \(cluster.id)"
+
+      try await user.expect("serai operator snapshot save night.snap; \(deleteOld); serai volume create volume.hcl")
+      let newID = try #require(try await server.get("/v1/volumes?type=host").arrayValue?.first?["ID"]?.stringValue)
+      try await user.expect("serai operator snapshot restore night.snap")
+
+      try await server.shows("volume recover -node \(cluster.nodes[0]) \(newID)", in: "volume", "status", "data")
+      try await user.expect("serai volume recover -empty data", code: 1, says: "has another volume")
+      try await user.expect("serai volume recover -node one \(newID)")
+
+      let blocks = volumeBlocks()
+      try await server.submit("db", shellJob("db", script: "exec sleep 600", group: blocks.group, task: blocks.task))
+      _ = try await server.allocation(of: "db", being: "running")
+      try await user.expect(deleteOld)
+
+      // A volume in use can gain a capability, but not lose one.
+      func update(adding mode: String) -> String {
+        "echo 'capability { access_mode = \"\(mode)\" }' >>volume.hcl; serai volume create -id \(newID) volume.hcl"
+      }
+      try await user.expect(update(adding: "single-node-single-writer"), code: 1, says: "in use")
+      try await user.expect(update(adding: "single-node-writer"))
     }
   }
 

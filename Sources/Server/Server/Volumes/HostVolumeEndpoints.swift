@@ -172,11 +172,12 @@ public struct HostVolumeEndpoints: Subsystem {
     guard problems.isEmpty else {
       throw ServerError(.invalid, "volume validation failed: \(problems.joined(separator: "; "))")
     }
-    if let old,
-      volume.requestedCapabilities != old.requestedCapabilities || !["", old.hostPath].contains(volume.hostPath)
-    {
-      try requireUnused(old, state)
-    }
+    guard let old else { return volume }
+
+    // A further capability takes nothing from the volume's users, and lets their jobs change to it without a stop.
+    let keepsCapabilities = old.requestedCapabilities.allSatisfy { volume.requestedCapabilities.contains($0) }
+    let keepsPath = ["", old.hostPath].contains(volume.hostPath)
+    if !keepsCapabilities || !keepsPath { try requireUnused(old, state) }
     return volume
   }
 
@@ -198,6 +199,10 @@ public struct HostVolumeEndpoints: Subsystem {
   }
 
   static func requireUnused(_ volume: DynamicHostVolume, _ state: StateReader) throws(ServerError) {
+    // Allocations ask by name. After a restore, the name can belong to a newer volume of the same node.
+    let offered = state.node(volume.nodeID)?.value.hostVolumes[volume.name]
+    if let offered, offered.access != nil, offered.id != volume.id.description { return }
+
     let users: [String] = state.allocations(using: volume).prefix(10).map(\.value.id.description)
     guard users.isEmpty else {
       throw ServerError(

@@ -25,6 +25,14 @@ extension HostVolumeEndpoints {
     }
 
     list.advice = volume.advice(about: list.copies, reader)
+    guard !list.advice.isEmpty, reader.isMissing(volume) else { return list }
+
+    // The volume may have been deleted and created again since a restored snapshot.
+    do throws(ServerError) {
+      try await requireNoForgottenVolume(like: volume)
+    } catch {
+      list.advice.insert("A newer volume may have taken its place: \(error.message)", at: 1)
+    }
     return list
   }
 
@@ -37,6 +45,8 @@ extension HostVolumeEndpoints {
     guard volume.isMovable else {
       throw ServerError(.invalid, "the plugin mkdir has not made volume \"\(volume.name)\": delete it and make another")
     }
+
+    try Self.requireFreeName(of: volume, on: volume.nodeID, reader)
 
     let path = try await path(after: HostVolumeRPC.startAfresh, of: volume)
     logger.warn("a host volume starts afresh, without its data", ["volume_id": "\(id)"])
