@@ -183,7 +183,7 @@ public enum Templates {
   static let fileSystems = "fs"
   /// Covers /sys/kernel: a directory for its `mm` and nothing else.
   static let kernel = "kernel"
-  /// The top of overlays that cannot be written to: it gives the merged directory its mode.
+  /// An empty layer, for overlays that would have too few.
   static let base = "base"
   /// Where the layers of overlays are attached until the old root goes.
   static let stage = "stage"

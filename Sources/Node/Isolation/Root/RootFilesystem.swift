@@ -301,7 +301,7 @@ extension Child {
     guard try bottom.descriptor.status().uid >= firstID else {
       return try overlay(bottom: bottom.descriptor, own, top: top)
     }
-    let readable = try readOnlyOverlay(base: try base(nil), lower: bottom.descriptor, reader: reader)
+    let readable = try readOnlyOverlay(lower: bottom.descriptor, below: nil, reader: reader)
     try stage(readable)
     return try overlay(bottom: readable.descriptor, own, top: top)
   }
@@ -328,11 +328,11 @@ extension Child {
     orBind: Bool = true
   ) throws(SystemError) -> DetachedMount {
     do throws(SystemError) {
-      if userNamespace == nil { return try readOnlyOverlay(base: try base(own), lower: object, reader: reader) }
+      if userNamespace == nil { return try readOnlyOverlay(lower: object, below: own, reader: reader) }
       let bottom = try lower(entry, object, recursive: false)
       try stage(bottom)
       do throws(SystemError) {
-        return try readOnlyOverlay(base: try base(own), lower: bottom.descriptor, reader: reader)
+        return try readOnlyOverlay(lower: bottom.descriptor, below: own, reader: reader)
       } catch {
         guard error.errno == .invalidArgument else { throw error }
       }
@@ -343,38 +343,35 @@ extension Child {
     }
   }
 
-  /// The upper of two layers that are only read: an empty directory, unless the job has put something there.
-  private func base(_ own: OpenFile?) throws(SystemError) -> OpenFile {
-    if let own { return own }
-    let path = "\(resources.templates)/\(Templates.base)"
-    if userNamespace == nil { return OpenFile(try FileDescriptor.open(path, [.path, .directory])) }
-    let mount = try DetachedMount.clone(path: path, recursive: false)
-    // For the looks of one directory's owner.
-    try? mapIDs(of: mount)
-    try stage(mount)
-    return OpenFile(mount.intoDescriptor())
+  /// The kernel wants at least two layers where none can be written to. Without files of the job's, the second is an empty
+  /// directory. It lies at the bottom, where its owner does not show, so it needs no mount with the task's ids.
+  func readOnlyOverlay(
+    lower: borrowing FileDescriptor, below own: OpenFile?, reader: String?
+  ) throws(SystemError) -> DetachedMount {
+    if let own { return try readOnlyOverlay(top: own.descriptor, bottom: lower, reader: reader) }
+
+    do throws(SystemError) {
+      let empty = try FileDescriptor.open("\(resources.templates)/\(Templates.base)", [.path, .directory])
+      return try readOnlyOverlay(top: lower, bottom: empty, reader: reader)
+    } catch {
+      guard error.errno == .tooManyLinks else { throw error }
+    }
+
+    // The empty layer is in the agent's directory, which lies inside this one. The kernel refuses layers that overlap.
+    let empty = try DetachedMount.create(type: "tmpfs", options: [("mode", "755")], attributes: [])
+    try stage(empty)
+    return try readOnlyOverlay(top: lower, bottom: empty.descriptor, reader: reader)
   }
 
-  /// Two layers, because the kernel wants at least two where none can be written to.
-  func readOnlyOverlay(
-    base: OpenFile, lower: borrowing FileDescriptor, reader: String?
+  private func readOnlyOverlay(
+    top: borrowing FileDescriptor, bottom: borrowing FileDescriptor, reader: String?
   ) throws(SystemError) -> DetachedMount {
-    let layers = "/proc/self/fd/\(base.descriptor.number):/proc/self/fd/\(lower.number)"
-    let mount = { () throws(SystemError) in
+    let layers = "/proc/self/fd/\(top.number):/proc/self/fd/\(bottom.number)"
+    return try asReader(reader) { () throws(SystemError) in
       try DetachedMount.create(
         type: "overlay", options: [("source", "overlay"), ("lowerdir", layers)],
         attributes: [.readOnly, .noSetuid, .noDevices])
     }
-    do throws(SystemError) { return try asReader(reader, mount) } catch {
-      guard error.errno == .tooManyLinks, try base.descriptor.status().device == lower.status().device,
-        try base.descriptor.open(beneath: ".", [.readOnly, .directory]).entries(limit: 1).isEmpty
-      else { throw error }
-    }
-
-    // The empty layer is in the agent's directory, which lies inside this one. The kernel refuses layers that overlap.
-    let empty = try DetachedMount.create(type: "tmpfs", options: [("mode", "755")] + taskOwner, attributes: [])
-    try stage(empty)
-    return try readOnlyOverlay(base: OpenFile(empty.intoDescriptor()), lower: lower, reader: reader)
   }
 
   static func overlay(

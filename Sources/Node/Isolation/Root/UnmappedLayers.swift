@@ -15,8 +15,7 @@ extension Child {
     _ entry: ChrootEntry, _ object: borrowing FileDescriptor, reader: String?, hasOwnFiles: Bool
   ) throws(SystemError) -> DetachedMount {
     let own = hasOwnFiles ? unmappedOwnFiles(entry) : nil
-    let base = if let own { own } else { try emptyLayer() }
-    let mount = try readOnlyOverlay(base: base, lower: object, reader: reader)
+    let mount = try readOnlyOverlay(lower: object, below: own, reader: reader)
     let what =
       "\(entry.source): this kernel refuses idmapped overlay layers (Linux 5.19 has them); its files belong to "
       + "\"nobody\" in the task"
@@ -41,9 +40,5 @@ extension Child {
       try mount.descriptor.setOwner(uid: hostID(status.uid), gid: hostID(status.gid))
     }
     return mount
-  }
-
-  private func emptyLayer() throws(SystemError) -> OpenFile {
-    OpenFile(try FileDescriptor.open("\(resources.templates)/\(Templates.base)", [.path, .directory]))
   }
 }
