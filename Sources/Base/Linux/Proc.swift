@@ -77,20 +77,25 @@ public enum Proc {
 
   /// The mounts in the text of a mountinfo file; lines that make no sense are left out.
   public static func mounts(in text: String) -> [MountInfo] {
-    text.split(separator: "\n").compactMap { line in
-      let fields = line.split(separator: " ", omittingEmptySubsequences: true)
+    // Every start of a task reads the table, and splitting by characters is several times slower.
+    func split(_ text: Substring, at separator: Unicode.Scalar) -> [Substring] {
+      text.utf8.split(separator: UInt8(ascii: separator)).map { Substring($0) }
+    }
+
+    return split(text[...], at: "\n").compactMap { line in
+      let fields = split(line, at: " ")
       guard let dash = fields.firstIndex(of: "-"), dash >= 6, fields.count >= dash + 3 else { return nil }
-      let more = fields.count > dash + 3 ? fields[dash + 3].split(separator: ",").map(String.init) : []
+      let more = fields.count > dash + 3 ? split(fields[dash + 3], at: ",").map(String.init) : []
       return MountInfo(
         target: unescaped(fields[4]), root: unescaped(fields[3]), type: String(fields[dash + 1]),
-        source: unescaped(fields[dash + 2]), options: fields[5].split(separator: ",").map(String.init),
+        source: unescaped(fields[dash + 2]), options: split(fields[5], at: ",").map(String.init),
         superOptions: more)
     }
   }
 
   /// Decodes \ooo escapes.
   static func unescaped(_ text: Substring) -> String {
-    guard text.contains("\\") else { return String(text) }
+    guard text.utf8.contains(UInt8(ascii: "\\")) else { return String(text) }
     var bytes: [UInt8] = []
     let raw = Array(text.utf8)
     var at = 0

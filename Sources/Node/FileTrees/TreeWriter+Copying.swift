@@ -38,14 +38,15 @@ extension TreeWriter {
   /// Long runs of zeros become holes.
   private func copyBytes(of source: OpenFile, to copy: OpenFile) throws(SystemError) {
     var size: Int64 = 0
+    var isHole = false
 
     while case let bytes = try source.descriptor.read(upTo: Self.hole.count, at: size), !bytes.isEmpty {
-      let isHole = bytes.count == Self.hole.count && memcmp(bytes, Self.hole, bytes.count) == 0
+      isHole = bytes.count == Self.hole.count && memcmp(bytes, Self.hole, bytes.count) == 0
       if !isHole { try copy.descriptor.writeAll(bytes, at: size) }
       size += Int64(bytes.count)
     }
 
-    try copy.descriptor.truncate(to: size)
+    if isHole { try copy.descriptor.truncate(to: size) }
   }
 
   private func copyEntries(of source: OpenFile) throws(SystemError) {

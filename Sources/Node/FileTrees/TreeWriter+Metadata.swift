@@ -29,7 +29,7 @@ extension TreeWriter {
 
   /// For a link or a device, which cannot be opened.
   func applyOwnerAndTime(_ metadata: FileMetadata, to name: TreePath, in parent: OpenFile) throws(SystemError) {
-    try setOwner(metadata.owner, of: try parent.open(name, .path))
+    if let owner = metadata.owner { try setOwner(owner, of: try parent.open(name, .path)) }
 
     guard let nanoseconds = metadata.modifiedNanoseconds else { return }
     try parent.call("utimensat", on: name) { utimensat($0, $1, Self.times(nanoseconds), AT_SYMLINK_NOFOLLOW) }

@@ -248,7 +248,10 @@ public final class SnapshotBuilder {
     case .regular: break
     case .fifo: return try writer.makePipe(path, FileMetadata(status))
     case .symbolicLink:
-      return try writer.makeSymbolicLink(path, to: try source.readExactLink(name).utf8, FileMetadata(status))
+      // Most names in /etc are links of root's, and a new link is root's already.
+      var metadata = FileMetadata(status)
+      if status.uid == 0 && status.gid == 0 { metadata.owner = nil }
+      return try writer.makeSymbolicLink(path, to: try source.readExactLink(name).utf8, metadata)
     // A task cannot open a device here, and a socket is of no use without its server.
     default: return
     }
