@@ -261,7 +261,8 @@ let modules: [Target] = [
   module(
     "Node/DriverManagement",
     [
-      "Async", "CNI", "ClientConfig", "Codec", "Devices", "Drivers", "Fingerprint", "Images", "Isolation", "Lifecycle",
+      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "Devices", "Drivers", "Fingerprint", "Images", "Isolation",
+      "Lifecycle",
       "Linux", "Log", "Model", "Net", "Plugins", "ProxyConfig", "Supervisor", "Workload",
     ]),
   module(

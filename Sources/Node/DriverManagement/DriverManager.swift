@@ -29,6 +29,7 @@ package actor DriverManager {
   /// Nil if the node offers none.
   private let rdma: RDMADevices?
   private let log: Logger
+  private let sharedFiles: SharedRunFiles = .init()
   /// What the built-in drivers were made with.
   private var basis: (host: HostIsolation, node: Identifier)?
   private var oldSnapshotRemoval: Task<Void, Never>?
@@ -141,6 +142,7 @@ package actor DriverManager {
     if endingSupervisor, let supervisor = try? await link.connection() {
       try? await supervisor.shutdown()
       await removeCgroups()
+      await BlockingPool.node.run { [self] in sharedFiles.removeNew(runtimeDirectory: configuration.runtimeDirectory) }
     }
     oldSnapshotRemoval?.cancel()
     await link.close()

@@ -28,7 +28,8 @@ import Testing
 
     func agent(_ role: Agent.Role = .both, data: String = "/var/lib/serai") async throws -> Agent {
       let agent = try Agent(
-        scratch, role, clientSettings: "options = { \"user.denylist\" = \"\" }", dataFolder: data,
+        scratch, role, label: "\(role)", clientSettings: "options = { \"user.denylist\" = \"\" }", dataFolder: data,
+        ownCgroup: true,
         environment: ["TMPDIR": "/tmp"], launcher: enter)
       try await agent.start()
       return agent
@@ -71,12 +72,24 @@ import Testing
 
       // The manual lists these.
       let memory = ["secrets", "tasks", "plugins"].map { "/run/serai-\($0)-0 d" } + ["/run/serai-cni.lock f"]
-      let allowed = memory + (isDevelopment ? ["/tmp d"] : ["/var/lib/serai d", "/var/lib/serai/"])
+      let allowed = isDevelopment ? ["/tmp d"] : memory + ["/var/lib/serai d", "/var/lib/serai/"]
       let changes = try await host.state().symmetricDifference(before)
       let unexpected = changes.filter { line in !allowed.contains { line.hasPrefix($0) } }
       #expect(!changes.isEmpty)
       #expect(unexpected == [])
       #expect(!changes.contains { $0.contains("/copies/") })
+    }
+  }
+
+  @Test func aDevelopmentAgentLeavesWhatAnotherClientShares() async throws {
+    try await Scratch.with { scratch in
+      let host = try await OwnHost(scratch)
+      let development = try await host.agent(.development, data: "")
+      #expect(try await output(try await host.agent(), "other", "echo hello") == "hello\n")
+      try await host.shell("mkdir -pm 700 /run/serai-plugins-0")
+
+      _ = try await development.terminate()
+      try await host.shell("test -d /run/serai-plugins-0")
     }
   }
 

@@ -61,11 +61,14 @@ package struct Iptables {
     guard outcome.succeeded else { throw failure(outcome, of: script).within("a rule is missing") }
   }
 
+  /// The file that every process locks in `synchronize`.
+  package static let lockPath: String = "/run/serai-cni.lock"
+
   /// Makes `set` exist and removes the other chains that `isObsolete` selects. Returns whether anything changed.
   @discardableResult
   package func synchronize(_ set: RuleSet, removing isObsolete: (String) -> Bool) throws -> Bool {
     // Without the lock, two processes could both find a shared rule missing and both add it.
-    try withFileLock("/run/serai-cni.lock") {
+    try withFileLock(Self.lockPath) {
       var attempts = 0
       while true {
         let snapshot = try snapshot()
