@@ -23,13 +23,11 @@ EVENTS: dict[str, tuple[str, str]] = {
     "processes": ("task/task_newtask", "!(clone_flags & 0x10000)"),
     "mounts": ("syscalls/sys_enter_move_mount", "flags != 0"),
 }
-# An exec task compares each file and directory of /etc with its snapshot, in one call.
-ETC_STAMPS: int = sum(not path.is_symlink() for path in Path("/etc").rglob("*"))
 # About an eighth above what is reached with cgroup v1, which needs more than v2. On a slow host each bridge task also starts
 # a DNS standby, which takes one process and 600 calls.
 LIMITS: dict[str, dict[str, int]] = {
-    "host": {"system calls": 1500 + ETC_STAMPS, "processes": 5, "mounts": 49},
-    "bridge": {"system calls": 3300 + ETC_STAMPS, "processes": 8, "mounts": 50},
+    "host": {"system calls": 1500, "processes": 5, "mounts": 49},
+    "bridge": {"system calls": 3300, "processes": 8, "mounts": 50},
     "container": {"system calls": 3900, "processes": 10, "mounts": 45},
 }
 # The first ones make the bridge and the snapshot of /etc.
@@ -80,7 +78,7 @@ def stays_within_limits(program: Path) -> bool:
     counters: dict[str, int] = {what: open_counter(*event) for what, event in EVENTS.items()}
 
     is_within: bool = True
-    # The host's Java runtimes would be copied meanwhile, and then compared too.
+    # The host's Java runtimes would be copied meanwhile.
     with running_agent(program, "client { copy_large_chroot = false }") as agent:
         for kind, limits in LIMITS.items():
             tasks = [count_task(agent, counters, f"{kind}-{number}", kind) for number in range(WARM_UP + ROUNDS)]

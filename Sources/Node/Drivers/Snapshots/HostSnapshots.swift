@@ -39,6 +39,7 @@ final class HostSnapshots: Sendable {
   private let runtimeDirectory: String
   private let copiesEverything: Bool
   private let lingerNanoseconds: Int64
+  private let watch: SourceWatch = .init()
   private let closing: Cancellation = .init()
   /// Each has one thread, so that simultaneous starts make one snapshot. /etc never waits behind a Java runtime.
   private let smallCopies: BlockingPool = .init(named: "small-copies", threads: 1)
@@ -71,7 +72,7 @@ final class HostSnapshots: Sendable {
     }
     if latest.checkedAt >= askedAt { return latest.snapshot }
 
-    let isCurrent = latest.snapshot.isCurrent
+    let isCurrent = watch.isCurrent(latest.snapshot)
     state.withLock { state in
       guard state.latest[source.key]?.snapshot === latest.snapshot else { return }
       if isCurrent { state.latest[source.key]?.checkedAt = now } else { state.latest[source.key] = nil }
@@ -226,6 +227,8 @@ final class HostSnapshots: Sendable {
     for key in state.withLock({ Array($0.latest.keys) }) { review(key, held: held) }
 
     let kept = held.union(state.withLock { $0.latest.values.map(\.snapshot.path) })
+    watch.keep(only: kept)
+
     for kind in SnapshotSource.Kind.allCases {
       for path in StoredSnapshot.paths(in: store, prefix: kind.rawValue) where !kept.contains(path) {
         // An earlier agent has made it, and no task has asked for it yet.

@@ -19,7 +19,8 @@ final class StoredSnapshot: Sendable {
 
   var files: String { path + "/files" }
   var isSynced: Bool { Files.exists(path + "/synced") }
-  var source: String? { try? Files.readLink(path + "/source") }
+  var sourceLink: String { path + "/source" }
+  var source: String? { try? Files.readLink(sourceLink) }
 
   init(at path: String) throws(SystemError) {
     let directory: FileDescriptor = try .open(path, [.readOnly, .directory, .noFollow])
@@ -28,13 +29,13 @@ final class StoredSnapshot: Sendable {
     lock = OpenFile(directory)
   }
 
-  /// Whether it is complete, and shows its directory as that is now.
-  var isCurrent: Bool {
+  /// The relative paths of its directories. Nil unless it is complete, and shows its source as that is now.
+  var directoriesIfCurrent: [ExactPath]? {
     // The directory or the snapshot may have been removed.
     guard let source, let manifest = try? Files.read(path + "/manifest", limit: 1 << 30),
       let directory = try? OpenFile(FileDescriptor.open(source, [.path, .directory]))
-    else { return false }
-    return SnapshotManifest(bytes: manifest).describes(directory)
+    else { return nil }
+    return SnapshotManifest(bytes: manifest).directories(ifItDescribes: directory)
   }
 
   /// Opens a snapshot that is current, and that no power cut can have damaged.
@@ -43,7 +44,7 @@ final class StoredSnapshot: Sendable {
     guard let found = try? StoredSnapshot(at: path) else { return nil }
 
     let isOfThisBoot = (try? Files.readText(path + "/boot") == Proc.bootID()) == true
-    return (isOfThisBoot || found.isSynced) && found.isCurrent ? found : nil
+    return (isOfThisBoot || found.isSynced) && found.directoriesIfCurrent != nil ? found : nil
   }
 
   /// - Parameter runtimeDirectory: the directory of the supervisor whose tasks will use it.

@@ -19,15 +19,21 @@ public struct SnapshotManifest: Sendable {
     path.withPath { bytes += UnsafeRawBufferPointer(start: $0, count: strlen($0) + 1) }
   }
 
-  /// Whether the directory is still in that state.
-  public func describes(_ source: OpenFile) -> Bool {
-    allSatisfy { path, stamp in
+  /// Returns the relative paths of all its directories if `source` is still in that state, and otherwise nil.
+  public func directories(ifItDescribes source: OpenFile) -> [ExactPath]? {
+    var directories: [ExactPath] = []
+
+    let isUnchanged = allSatisfy { path, stamp in
       var status: stat = .init()
       guard fstatat(source.descriptor.number, path, &status, AT_SYMLINK_NOFOLLOW) == 0 else { return false }
+      if status.st_mode & S_IFMT == S_IFDIR {
+        directories.append(ExactPath(bytes: Array(UnsafeRawBufferPointer(start: path, count: strlen(path)))))
+      }
 
       let changed: Int = status.st_ctim.tv_sec &* 1_000_000_000 &+ status.st_ctim.tv_nsec
       return stamp == Self.stamp(inode: UInt64(status.st_ino), changed: Int64(changed))
     }
+    return isUnchanged ? directories : nil
   }
 
   private static func stamp(inode: UInt64, changed: Int64) -> UInt64 {

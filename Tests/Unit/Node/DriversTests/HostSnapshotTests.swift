@@ -49,7 +49,8 @@ import Testing
 
     var seen: [String] = [try await start(on: agent)]
     for change in changes {
-      #expect(try await start(on: agent) == seen.last)
+      // The first start adds the watches, and the third relies on them.
+      for _ in 1...3 { #expect(try await start(on: agent) == seen.last) }
       try change()
       seen.append(try await start(on: agent))
     }
