@@ -11,11 +11,6 @@ import Testing
     "docs/operate/runbooks.md", "docs/operate/teams.md", "docs/tutorials/failover.md",
   ]
 
-  /// These pages have blocks that are neither run nor marked. Add none to the list.
-  private static let uncheckedPages: Set<String> = [
-    "docs/jobs/drivers.md", "docs/jobs/gpus.md", "docs/jobs/updates.md",
-  ]
-
   @Test func everyShellBlockIsRunOrSaysWhyNot() throws {
     var pages: Set<String> = ["README.md"]
     for chapter in Self.chapters {
@@ -25,7 +20,7 @@ import Testing
     }
     try #require(pages.isSuperset(of: TutorialTests.allPages))
 
-    for page in pages.subtracting(Self.pagesOfOtherSuites).subtracting(Self.uncheckedPages) {
+    for page in pages.subtracting(Self.pagesOfOtherSuites) {
       let isFollowed = TutorialTests.allPages.contains(page)
       let blocks = try Manual(pages: [page]).sections.flatMap(\.codeBlocks)
 

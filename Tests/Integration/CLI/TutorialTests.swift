@@ -39,8 +39,10 @@ struct TutorialTests {
   private enum SpecialPage: String, CaseIterable {
     case compose = "docs/start/compose.md"
     case containers = "docs/jobs/containers.md"
+    case gpus = "docs/jobs/gpus.md"
     case training = "docs/tutorials/gpu-training.md"
     case untrusted = "docs/tutorials/untrusted.md"
+    case updates = "docs/jobs/updates.md"
     case webApplication = "docs/tutorials/web-app.md"
   }
 
@@ -110,6 +112,30 @@ struct TutorialTests {
       let gpus = try await StandInGPUs(scratch, ["gpu uuid=GPU-1 name=A100 minor=0 memory=40960"])
       let launcher: [String] = ["\(StandInGPUs.sources)/enter.sh", gpus.folder]
       try await follow(SpecialPage.training.rawValue, in: scratch, launcher: launcher)
+    }
+  }
+
+  @Test(.enabled(if: isLong, onlyWhenLong)) func aTaskGetsOneOfTwoGPUs() async throws {
+    let devices = [
+      "gpu uuid=GPU-fef8089b-4820 name=A100 minor=0 memory=40960",
+      "gpu uuid=GPU-0c5d21aa-9f13 name=A100 minor=1 memory=40960",
+    ]
+
+    try await Scratch.with { scratch in
+      let gpus = try await StandInGPUs(scratch, devices)
+      let launcher = ["\(StandInGPUs.sources)/enter.sh", gpus.folder]
+      try await follow(SpecialPage.gpus.rawValue, in: scratch, launcher: launcher)
+    }
+  }
+
+  @Test(.enabled(if: isLong, onlyWhenLong)) func anUpdateCompletesAndABadValueHalts() async throws {
+    try await Scratch.with { scratch in
+      let image = try await TestImage.busybox(scratch)
+      let old = try await image.archive("docker-archive", named: "busybox:latest")
+      let new = try await image.archive("docker-archive", named: "busybox:1.37")
+
+      let loadImages = ["serai image load \(old)", "serai image load \(new)"]
+      try await follow(SpecialPage.updates.rawValue, in: scratch, setUp: loadImages)
     }
   }
 
