@@ -179,6 +179,24 @@ import Testing
     #expect(cluster.deployment("s")?.statusDescription == "Deployment is running but requires manual promotion")
   }
 
+  /// Nomad stops at `max_parallel` canaries. Jobs that were written for Serai 0.4 count on the whole percentage.
+  @Test func maxParallelPacesCanariesButDoesNotLimitThem() throws {
+    var cluster = Cluster()
+    try cluster.addNodes(4)
+    let job = deployed { $0.canary = 50 }
+    try cluster.run(job)
+    try cluster.settle("s", healthy: true)
+
+    #expect(try cluster.run(job.destructivelyChanged()).plan.placements.map(\.canary) == [true])
+    #expect(cluster.deployment("s")?.taskGroups["web"]?.desiredCanaries == 2)
+
+    for expected in [[true], []] {
+      try cluster.settle("s", healthy: true)
+      cluster.now = cluster.now + .seconds(60)
+      #expect(try cluster.evaluate("s", .deploymentWatcher).plan.placements.map(\.canary) == expected)
+    }
+  }
+
   @Test func theOtherNodesWaitForTheCanariesPromotion() throws {
     var cluster = Cluster()
     try cluster.addNodes(5)

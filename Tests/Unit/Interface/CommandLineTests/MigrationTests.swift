@@ -79,9 +79,9 @@ import Testing
     #expect(rollout.says.map { job.rollout?.contains($0) == true } ?? (job.rollout == nil), "\(job.rollout ?? "")")
   }
 
-  private static func findings(group: String = "", task: String) throws -> [String] {
+  private static func findings(type: String = "service", group: String = "", task: String) throws -> [String] {
     let text: String =
-      #"{"ID": "j", "Type": "service", "TaskGroups": [{"Name": "g", \#(group) "Tasks": [{"Name": "t", \#(task)}]}]}"#
+      #"{"ID": "j", "Type": "\#(type)", "TaskGroups": [{"Name": "g", \#(group) "Tasks": [{"Name": "t", \#(task)}]}]}"#
     return JobDifference.findings(in: try JSON.decode(Job.self, from: text)).map(\.line)
   }
 
@@ -108,6 +108,12 @@ import Testing
   func aDifferenceIsNamedWithItsPlace(group: String, task: String, says: String) throws {
     let found: [String] = try Self.findings(group: group, task: #""Driver": "raw_exec", \#(task)"#)
     #expect(found.contains { $0.contains(says) }, "\(found)")
+  }
+
+  @Test(arguments: ["system", "service"], ["waits for stagger", "number of canaries"])
+  func thePaceOfUpdatesDiffersOnlyForSystemJobs(type: String, says: String) throws {
+    let found = try Self.findings(type: type, group: #""Update": {"Canary": 50},"#, task: #""Driver": "exec""#)
+    #expect(found.contains { $0.contains(says) } == (type == "system"), "\(found)")
   }
 
   @Test func whatDoesNotTouchAJobIsNotNamed() throws {

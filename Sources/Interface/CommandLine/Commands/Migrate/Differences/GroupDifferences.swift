@@ -31,6 +31,14 @@ extension JobDifference {
         job.rollingUpdate(of: group) != nil && (job.type == .system || group.count ?? 1 > 1)
           && group.tasks.flatMap(\.templates).contains { $0.changeMode ?? "restart" == "restart" }
       },
+      scheduling.group("at least `stagger` apart", say: "each step of an update waits for stagger, 30s by default") {
+        group, job in
+        job.type == .system && job.rollingUpdate(of: group) != nil
+      },
+      scheduling.group("whole percentage of canaries", say: "max_parallel does not limit the number of canaries") {
+        group, job in
+        job.type == .system && (job.rollingUpdate(of: group)?.canary ?? 0) > 0
+      },
       scheduling.group("`auto_revert` returns to", say: "the version that auto_revert returns to gets no canaries") {
         group, _ in
         group.update?.autoRevert == true && (group.update?.canary ?? 0) > 0
