@@ -537,7 +537,7 @@ let testTargets: [Target] = [
   tests("Interface/WebUITests", ["Codec", "HTTP", "WebUI"]),
   tests(
     "Interface/APITests",
-    ["API", "Codec", "HTTP", "JWT", "Linux", "Log", "Model", "Server", "State", "TestKit", "Transport"]),
+    ["API", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Server", "State", "TestKit", "Transport"]),
   tests(
     "Interface/AgentTests",
     [

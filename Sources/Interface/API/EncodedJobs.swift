@@ -1,6 +1,7 @@
 internal import Codec
 internal import Locks
 internal import Model
+internal import Server
 internal import State
 
 /// The rows of job lists as compact JSON. Lists are polled, and few of their jobs change in between.
@@ -10,7 +11,7 @@ final class EncodedJobs: Sendable {
     /// Every change of a job or of its summary raises one of the first two indexes, and a restored snapshot, in which those
     /// can recur, the third.
     case stub(modifyIndex: UInt64, summaryIndex: UInt64, restoredAt: UInt64, withMeta: Bool)
-    /// A status also shows allocations, a deployment and launched jobs, so it holds for one log index.
+    /// A status also shows allocations, a deployment and launched jobs, so it holds for one `statusIndex`.
     indirect case status(index: UInt64, health: JobHealth)
   }
 
@@ -57,10 +58,11 @@ final class EncodedJobs: Sendable {
   ) {
     guard writer.isCompact else { return writer.writeList(of: jobs) { show($0.job, $0.health) } }
     dropPurgedJobs(remaining: state.jobs.count)
+    let index = state.statusIndex
 
     writer.beginArray()
     for (job, health) in jobs {
-      let revision: Revision = .status(index: state.index, health: health)
+      let revision: Revision = .status(index: index, health: health)
       writer.append(members: known(job.key, revision) ?? keep(JSON.encode(show(job, health)), for: job.key, revision))
     }
     writer.endArray()
@@ -76,7 +78,6 @@ final class EncodedJobs: Sendable {
   }
 
   private func keep(_ row: [UInt8], for key: JobKey, _ revision: Revision) -> [UInt8] {
-
     // A copy, because the encoder's buffer has room to spare.
     let bytes: [UInt8] = row.withUnsafeBufferPointer { Array($0) }
     contents.withLock { contents in

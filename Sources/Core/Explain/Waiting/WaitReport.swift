@@ -7,18 +7,27 @@ import State
 /// Why jobs wait at one moment. Every view asks here, and this asks the scheduler, so they cannot disagree with it or with each
 /// other. Answers are kept, because a backlog asks the same question many times.
 public final class WaitReport: Sendable {
-  private struct Contents {
-    var dryRun: DryRun
-    var answers: [JobKey: Waits] = [:]
+  /// What the scheduler has answered. It holds no table, so it can outlive a report and serve the next one of the same state.
+  public final class Answers: Sendable {
+    fileprivate let byJob: Mutex<[JobKey: Waits]> = .init([:])
+
+    /// Nothing has been asked yet.
+    public init() {}
+
+    /// The number of jobs for which the scheduler has run.
+    public var count: Int { byJob.withLock { $0.count } }
   }
 
   let cluster: ClusterSnapshot
-  private let contents: Mutex<Contents>
+  private let dryRun: Mutex<DryRun>
+  private let answers: Answers
 
   /// It costs nothing until it is asked.
-  public init(_ dryRun: DryRun) {
+  /// - Parameter answers: those of other reports. The caller makes sure that they are about the same state.
+  public init(_ dryRun: DryRun, sharing answers: Answers = Answers()) {
     cluster = dryRun.cluster
-    contents = .init(Contents(dryRun: dryRun))
+    self.dryRun = .init(dryRun)
+    self.answers = answers
   }
 
   /// The number of queued jobs for each reason.
@@ -41,22 +50,24 @@ public final class WaitReport: Sendable {
 
     // Jobs of one equivalence class wait for the same thing, as far as they have no history of their own.
     guard isFresh(job),
-      let head = contents.withLock({ $0.dryRun.headOfClass(of: key) }).flatMap(cluster.state.reader.job),
+      let headKey = dryRun.withLock({ $0.headOfClass(of: key) }), let head = cluster.state.reader.job(headKey),
       isFresh(head), head.spec.value.taskGroups.map(\.name) == job.spec.value.taskGroups.map(\.name)
     else { return answer(for: job) }
     return answer(for: head)
   }
 
   func listing(continuing mark: QueueBookmark?) -> QueueListing {
-    contents.withLock { QueueListing(&$0.dryRun, continuing: mark) }
+    dryRun.withLock { QueueListing(&$0, continuing: mark) }
   }
 
   private func answer(for job: StoredJob) -> Waits {
-    contents.withLock { contents in
-      let waits: Waits = contents.answers[job.key] ?? contents.dryRun.waits(of: job)
-      contents.answers[job.key] = waits
-      return waits
-    }
+    let key = job.key
+    if let known = answers.byJob.withLock({ $0[key] }) { return known }
+
+    // The shared answers are not locked meanwhile, so that a large job holds up no other report.
+    let waits = dryRun.withLock { $0.waits(of: job) }
+    answers.byJob.withLock { $0[key] = waits }
+    return waits
   }
 
   /// Whether all of the job is queued, and nothing of it has run.

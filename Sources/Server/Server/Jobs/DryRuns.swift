@@ -84,7 +84,7 @@ public struct DryRuns: Subsystem {
       return DeploymentFailures.report(deployment, state: state, waits: nil, withLogs: withLogs)
     }
     return try await run { dryRun, _ in
-      DeploymentFailures.report(deployment, state: state, waits: WaitReport(dryRun), withLogs: withLogs)
+      DeploymentFailures.report(deployment, state: state, waits: waits(in: dryRun), withLogs: withLogs)
     }
   }
 
@@ -117,7 +117,7 @@ public struct DryRuns: Subsystem {
   ) async throws(ServerError)
     -> Value
   {
-    try await run { dryRun, _ in read(QueueReport(WaitReport(dryRun), continuing: mark)) }
+    try await run { dryRun, _ in read(QueueReport(waits(in: dryRun), continuing: mark)) }
   }
 
   /// What keeps a job's groups from being placed: for each that isn't fully placed what holds it back, and the smallest sets
@@ -125,7 +125,7 @@ public struct DryRuns: Subsystem {
   /// - Parameter showsNodes: whether the caller may read the attributes of nodes.
   public func explainPlacement(of key: JobKey, showsNodes: Bool = false) async throws(ServerError) -> JobWhyResponse {
     let response: JobWhyResponse? = try await run { dryRun, cancellation in
-      PlacementExplanation.explain(key, WaitReport(dryRun), showsNodes: showsNodes) { cancellation.isCancelled }
+      PlacementExplanation.explain(key, waits(in: dryRun), showsNodes: showsNodes) { cancellation.isCancelled }
     }
     guard let response else { throw ServerError(.notFound, "job \"\(key.id)\" not found") }
     return response

@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import HTTP
 import Model
 import State
@@ -32,14 +33,18 @@ import Testing
     // The leader may write an entry of its own between two requests. The count then begins again.
     var misses: [Int] = []
     try await until("the state has stood still for six requests") {
-      let index = try await api.server.core.propose(.noOperation).index
+      try #require(try await api.ask(.put, "/v1/job/a/evaluate", "{}").status == 200)
+      let index = api.server.reader.statusIndex
       misses = []
       for path in [page, page, page + "&pretty", "/v1/jobs/health", "/v1/jobs/health", "/v1/job/a/health"] {
         let before = api.server.dryRuns.statuses.misses
         #expect(try await api.get(path).text.contains("WaitReason"))
         misses.append(api.server.dryRuns.statuses.misses - before)
+
+        // No status depends on a variable.
+        #expect(try await api.ask(.put, "/v1/var/v", #"{"Items": {"n": "\#(misses.count)"}}"#).status == 200)
       }
-      return api.server.reader.index == index
+      return api.server.reader.statusIndex == index
     }
     #expect(misses == [2, 0, 0, 3, 0, 0])
 
@@ -47,6 +52,30 @@ import Testing
     let stopped = try await api.get(page).json.arrayValue?.first { $0["ID"] == "e" }
     #expect(stopped?["Stop"] == true)
     #expect(stopped?["Health"]?["Status"] == "stopped")
+    try await api.remove()
+  }
+
+  @Test(arguments: ["/v1/job/a/why", "/v1/queue/jobs", "/v1/job/a/health"])
+  func everyViewLeavesTheSchedulersAnswerForTheOthers(path: String) async throws {
+    let api = try await TestAPI()
+    try await api.register("a")
+    let dryRuns = api.server.dryRuns
+
+    var kept: [Int] = []
+    try await until("the state has stood still for one request") {
+      try #require(try await api.ask(.put, "/v1/job/a/evaluate", "{}").status == 200)
+      let index = api.server.reader.statusIndex
+      let answers = dryRuns.statuses.waits(at: dryRuns.version(at: index))
+
+      kept = [answers.count]
+      #expect(try await api.get(path).text.contains("WaitReason"))
+      kept.append(answers.count)
+
+      // This entry is committed after all that was under way.
+      _ = try await api.server.core.propose(.noOperation)
+      return api.server.reader.statusIndex == index
+    }
+    #expect(kept == [0, 1])
     try await api.remove()
   }
 
@@ -66,6 +95,11 @@ import Testing
       version(7, after: .seconds(-60)),
     ]
     for other in others { #expect(cache.answers(at: other).queuedJobCounts == nil) }
+
+    let waits = cache.waits(at: version(7))
+    #expect(cache.waits(at: version(6)) !== waits)
+    #expect(cache.waits(at: version(7)) === waits)
+    #expect(cache.waits(at: version(8)) !== waits)
   }
 
   @Test func launchedJobsAreCountedUnderTheirParent() async throws {
