@@ -261,7 +261,8 @@ let modules: [Target] = [
   module(
     "Node/DriverManagement",
     [
-      "Async", "CNI", "ClientConfig", "Codec", "Devices", "Drivers", "Fingerprint", "Images", "Isolation", "Lifecycle",
+      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "Devices", "Drivers", "Fingerprint", "Images", "Isolation",
+      "Lifecycle",
       "Linux", "Log", "Model", "Net", "Plugins", "ProxyConfig", "Supervisor", "Workload",
     ]),
   module(
@@ -537,7 +538,7 @@ let testTargets: [Target] = [
   tests("Interface/WebUITests", ["Codec", "HTTP", "WebUI"]),
   tests(
     "Interface/APITests",
-    ["API", "Codec", "HTTP", "JWT", "Linux", "Log", "Model", "Server", "State", "TestKit", "Transport"]),
+    ["API", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Server", "State", "TestKit", "Transport"]),
   tests(
     "Interface/AgentTests",
     [
