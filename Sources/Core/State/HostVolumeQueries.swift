@@ -40,7 +40,7 @@ extension StateReader {
 
 extension StoredAllocation {
   /// Its group's host volumes, in the order of their names.
-  var hostVolumeRequests: [VolumeRequest] {
+  package var hostVolumeRequests: [VolumeRequest] {
     let groups: [TaskGroup] = job.value.taskGroups
     guard groups.indices.contains(Int(groupIndex)), !groups[Int(groupIndex)].volumes.isEmpty else { return [] }
     return groups[Int(groupIndex)].volumes.sorted { Name($0.key) < Name($1.key) }.map(\.value).filter {

@@ -119,6 +119,7 @@ public enum LogEntry: Sendable, Equatable {
     case .deploymentPromotion: (kind: 15, format: 1)
     case .deploymentHealth(let value) where value.update?.needsFormat5 == true: (kind: 16, format: 5)
     case .deploymentHealth(let value): (kind: 16, format: value.update?.failures.isEmpty == false ? 4 : 1)
+    case .hostVolumeChange(let value) where value.volume?.move?.sizeMB ?? 0 != 0: (kind: 66, format: 6)
     case .hostVolumeChange(let value): (kind: 66, format: value.volume?.needsFormat5 == true ? 5 : 3)
     case .namespaceUpsert(let value) where value.namespaces.contains(where: \.needsFormat5): (kind: 17, format: 5)
     case .namespaceUpsert(let value): (kind: 17, format: value.namespaces.contains(where: \.hasLimits) ? 4 : 1)

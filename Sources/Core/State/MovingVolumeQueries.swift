@@ -11,6 +11,16 @@ extension StateReader {
     }
   }
 
+  /// The moving volumes that an allocation has been placed ahead of: its node is their target, and does not offer them yet.
+  package func awaitedVolumes(of allocation: StoredAllocation) -> [DynamicHostVolume] {
+    incomingVolumes(of: allocation.nodeID).filter { volume in
+      guard volume.move != nil, volume.namespace == allocation.jobKey.namespace else { return false }
+
+      let names = allocation.hostVolumeRequests.map { $0.source(forAllocation: allocation.nameIndex) }
+      return names.contains(volume.name) && nodes[allocation.nodeID]?.value.hostVolumes[volume.name]?.access == nil
+    }
+  }
+
   /// Whether a drain leaves it to the move of a volume to stop this allocation.
   public func followsVolume(_ allocation: StoredAllocation) -> Bool {
     hostVolumes(of: allocation).contains { $0.migrate || $0.move?.phase.isReversible == true }

@@ -44,10 +44,13 @@ public struct NodeColumns: Sendable {
   public private(set) var memoryTotal: [Int32] = []
   /// MB that allocations hold.
   public private(set) var memoryUsed: [Int32] = []
-  /// MB for allocations: the node's without what is reserved, and without kept disks, which no preemption can free.
+  /// MB for allocations: the node's without what is reserved, and without kept disks and incoming volumes, which no
+  /// preemption can free.
   public private(set) var diskTotal: [Int32] = []
   /// MB of the disks that ended allocations keep for their instances.
   private var diskKept: [Int] = []
+  /// MB of the volumes that the node is about to get.
+  private var diskIncoming: [Int] = []
   /// Nil for a client before 0.5.
   package private(set) var diskPolicies: [DiskPolicy?] = []
   /// MB that allocations hold.
@@ -204,14 +207,19 @@ public struct NodeColumns: Sendable {
     diskTotal[slot] += diskCapacity(slot) - before
   }
 
+  mutating func bookVolumes(megabytes: Int, _ slot: Int) {
+    diskIncoming[slot] = megabytes
+    diskTotal[slot] = diskCapacity(slot)
+  }
+
   private func diskCapacity(_ slot: Int) -> Int32 {
     let node = nodes[slot]?.value
     let usable = Self.left(node?.nodeResources?.disk.diskMB, node?.reservedResources?.disk.diskMB)
     let kept = diskPolicies[slot] == nil ? 0 : diskKept[slot]
-    return Int32(clamping: max(Int(usable) - kept, 0))
+    return Int32(clamping: max(Int(usable) - kept - diskIncoming[slot], 0))
   }
 
-  private static func left(_ total: Int64?, _ reserved: Int64?) -> Int32 {
+  static func left(_ total: Int64?, _ reserved: Int64?) -> Int32 {
     Int32(min(max(0, max(0, total ?? 0) - max(0, reserved ?? 0)), largestCapacity))
   }
 
@@ -236,6 +244,24 @@ public struct NodeColumns: Sendable {
 
   /// The same for the whole node.
   public mutating func close(_ slot: Int) { flags[slot].remove(.eligible) }
+
+  /// Has a node offer volumes that it has yet to get, in the scheduler's copy.
+  package mutating func assume(_ volumes: [DynamicHostVolume], on slot: Int) {
+    guard var node = nodes[slot]?.value else { return }
+
+    for volume in volumes {
+      var info = HostVolumeInfo()
+      info.id = volume.id.description
+      info.access = HostVolumeAccess(to: volume)
+      node.hostVolumes[volume.name] = info
+    }
+    node.computedClass = node.computeClass()
+
+    let record = Shared(node)
+    nodes[slot] = record
+    leaveClass(slot)
+    joinClass(slot, record)
+  }
 
   /// The wildcard addresses stand for every address.
   static func address(_ hostIP: String) -> String { hostIP == "0.0.0.0" || hostIP == "::" ? "" : hostIP }
@@ -308,6 +334,7 @@ public struct NodeColumns: Sendable {
     diskTotal.append(0)
     diskUsed.append(0)
     diskKept.append(0)
+    diskIncoming.append(0)
     diskPolicies.append(nil)
     allocationCount.append(0)
     allocationLimit.append(0)
@@ -337,6 +364,7 @@ public struct NodeColumns: Sendable {
     diskTotal[slot] = 0
     diskUsed[slot] = 0
     diskKept[slot] = 0
+    diskIncoming[slot] = 0
     diskPolicies[slot] = nil
     allocationCount[slot] = 0
     allocationLimit[slot] = 0

@@ -26,6 +26,9 @@ extension LogEntry {
         value.orders[place].changes = value.orders[place].changes.withoutBases
       }
       return .templateOrders(value)
+    case .hostVolumeChange(var value) where format < 6:
+      value.volume?.move?.sizeMB = 0
+      return .hostVolumeChange(value)
     case .nodePoolUpsert(var value) where format < 4:
       for place in value.pools.indices { value.pools[place].nodeIdentityTTL = .zero }
       return .nodePoolUpsert(value)

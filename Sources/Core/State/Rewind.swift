@@ -21,6 +21,9 @@ extension State {
         }
       }
     }
+    let destinations = [reader, earlier].flatMap { $0.hostVolumesByDestination.map(\.key) }
+    defer { for id in destinations { bookVolumes(on: id) } }
+
     reader = earlier
     touchedJobs.removeAll(keepingCapacity: true)
     if isWhole { return rebuildColumns() }

@@ -224,6 +224,7 @@ public struct State: Sendable {
       // A node that was removed may come back before its allocations have ended.
       for allocation in reader.allocations(onNode: id) { columns.add(allocation.value) }
     }
+    if isRegistration, reader.hasIncomingVolumes { bookVolumes(on: id) }
     if isRegistration || !wasCandidate, columns.isCandidate(slot) { changes.freed(id) }
     changes.records.append(.node(record))
     changes.tables.insert(.nodes)

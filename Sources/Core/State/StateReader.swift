@@ -72,6 +72,8 @@ public struct StateReader: Sendable {
   public internal(set) var hostVolumes: OrderedTable<Identifier, Shared<DynamicHostVolume>> = OrderedTable()
   /// By id.
   public internal(set) var hostVolumeClaims: OrderedTable<Identifier, Shared<HostVolumeClaim>> = OrderedTable()
+  /// By `DynamicHostVolume.destination`.
+  var hostVolumesByDestination: OrderedTable<Identifier, IdentifierSet> = OrderedTable()
   var hostVolumeClaimsByJob: OrderedTable<JobKey, IdentifierSet> = OrderedTable()
   /// By namespace and path.
   public internal(set) var variables = OrderedTable<VariableKey, Shared<StoredVariable>>()

@@ -119,6 +119,9 @@ public struct DataCopyRequest: Record {
   public static let method: String = "Data.Copies"
   /// The node attribute that counts its rescued disks, so that servers ask only the nodes that have some.
   public static let rescuedDisksAttribute: String = "unique.storage.rescued_disks"
+  /// The node attribute with the index of the last restore that the node has heard of. A record that has it lists the volumes
+  /// that this restore has made the servers forget.
+  public static let restoreAttribute: String = "unique.storage.restored_at"
 
   /// The copy that is wanted; none for all of the node's copies.
   public var id: Identifier = .none

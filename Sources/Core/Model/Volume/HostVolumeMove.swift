@@ -22,7 +22,7 @@ public struct HostVolumeMove: Record {
     public var isReversible: Bool { self != .finishing && self != .undoing }
   }
 
-  /// By it a node tells a late call about an earlier move.
+  /// By it a node tells a late call about an earlier move. Volumes that move together have the same id.
   public var id: Identifier = .none
   /// The node that the volume leaves.
   public var source: Identifier = .none
@@ -32,6 +32,8 @@ public struct HostVolumeMove: Record {
   public var phase: Phase = .copying
   /// It waits for no disruption budget and no batch work.
   public var isForced: Bool = false
+  /// What the volume's files took when the move began; 0 if that is not known.
+  public var sizeMB: Int = 0
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -41,6 +43,8 @@ public struct HostVolumeMove: Record {
   public static let method: String = "HostVolume.Move"
   /// The node attribute of clients that have that method.
   public static let nodeAttribute: String = "client.moves_volumes"
+  /// The node attribute of clients that can prepare a standby before its volume has arrived.
+  public static let standbyAttribute: String = "client.prepares_volume_moves"
 
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
@@ -49,6 +53,7 @@ public struct HostVolumeMove: Record {
     v.field(3, "TargetNodeID", &target)
     v.field(4, "Phase", &phase)
     v.field(5, "Forced", &isForced)
+    v.field(6, "SizeMB", &sizeMB, .omitEmpty)
   }
 }
 
@@ -87,6 +92,12 @@ extension DynamicHostVolume {
   /// Whether the built-in plugin has made it. A registered path can name that plugin too.
   public var isMovable: Bool {
     pluginID == "mkdir" && (hostPath.hasSuffix("/\(id)") || hostPath.hasSuffix("/\(id)/data"))
+  }
+
+  /// The disk that holds a volume of `mkdir` to its capacity; nil if it has none.
+  package var geometry: DiskGeometry? {
+    guard pluginID == "mkdir", parameters[Self.enforceCapacity] == "true" else { return nil }
+    return DiskGeometry(limitBytes: UInt64(clamping: max(requestedCapacityMaxBytes, requestedCapacityMinBytes)))
   }
 
   /// Whether it has a field that release 0.3 would drop.

@@ -14,6 +14,7 @@ extension State {
       volume.modifyIndex = reader.index
       volume.modifyTime = reader.time.nanoseconds
       put(volume, in: HostVolumeTable.self, &changes)
+      if let node = old?.destination, node != volume.destination { changes.freed(node) }
       updateHostVolumeAccess(of: volume.nodeID, &changes)
     }
     if let volume = reader.hostVolumes[payload.removedVolume]?.value {
@@ -31,9 +32,7 @@ extension State {
       if let volume = Identifier(info.id).flatMap({ reader.hostVolumes[$0]?.value }), volume.nodeID == node.id,
         volume.name == name, volume.state == DynamicHostVolume.ready, volume.move?.phase != .switching
       {
-        access = HostVolumeAccess()
-        access?.namespace = volume.namespace
-        access?.capabilities = volume.requestedCapabilities
+        access = HostVolumeAccess(to: volume)
       }
       node.hostVolumes[name]?.access = access
     }
@@ -44,9 +43,10 @@ extension State {
     guard !reader.hostVolumes.isEmpty, [.service, .batch].contains(allocation.job.value.type) else { return }
     let key: JobKey = allocation.jobKey
     for (position, request) in allocation.hostVolumeRequests.enumerated() where request.sticky {
-      guard let info = reader.nodes[allocation.nodeID]?.value.hostVolumes[request.source],
-        let volume = Identifier(info.id)
-      else { continue }
+      // A standby is released before its volume arrives. A server of release 0.4 leaves the claim as it is then.
+      let awaited = reader.logFormat >= 6 ? reader.awaitedVolumes(of: allocation) : []
+      let offered = reader.nodes[allocation.nodeID]?.value.hostVolumes[request.source].flatMap { Identifier($0.id) }
+      guard let volume = offered ?? awaited.first(where: { $0.name == request.source })?.id else { continue }
       let old: HostVolumeClaim? = reader.hostVolumeClaims(of: key).first {
         $0.taskGroupName == allocation.groupName && $0.allocIndex == allocation.nameIndex
           && $0.volumeName == request.source
@@ -77,6 +77,7 @@ extension State {
 
   private mutating func remove(_ volume: DynamicHostVolume, _ changes: inout Changes) {
     remove(volume.id, from: HostVolumeTable.self, &changes)
+    if let node = volume.destination { changes.freed(node) }
     for (id, claim) in reader.hostVolumeClaims where claim.value.volumeID == volume.id {
       remove(id, from: HostVolumeClaimTable.self, &changes)
     }
@@ -90,5 +91,13 @@ extension State {
     node.computedClass = node.computeClass()
     node.modifyIndex = reader.index
     put(node, at: columns.slot(of: id), isRegistration: true, &changes)
+  }
+}
+
+extension HostVolumeAccess {
+  init(to volume: DynamicHostVolume) {
+    self.init()
+    namespace = volume.namespace
+    capabilities = volume.requestedCapabilities
   }
 }

@@ -18,6 +18,18 @@ enum HostVolumeTable: RecordTable {
 
   static func addWatchKeys(of row: Row, to keys: inout Set<WatchKey>) {}
 
+  static func index(_ row: Row, in state: inout State) {
+    guard let node = row.value.destination else { return }
+    State.insert(row.value.id, &state.reader.hostVolumesByDestination, node)
+    state.bookVolumes(on: node)
+  }
+
+  static func unindex(_ row: Row, in state: inout State) {
+    guard let node = row.value.destination else { return }
+    State.remove(row.value.id, &state.reader.hostVolumesByDestination, node)
+    state.bookVolumes(on: node)
+  }
+
   static func eventSubject(of row: Row) -> EventSubject? {
     let volume: DynamicHostVolume = row.value
     return EventSubject(

@@ -20,6 +20,7 @@ enum NodeTable: StateTable {
 
   static func index(_ row: Row, in state: inout State) {
     state.columns.set(row)
+    if state.reader.hasIncomingVolumes { state.bookVolumes(on: row.value.id) }
     state.indexName(of: row.value.id, from: nil, to: row.value.name)
     state.indexCSIPlugins(of: row.value.id, from: nil, to: row)
   }

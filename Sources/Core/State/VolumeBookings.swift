@@ -1,0 +1,44 @@
+package import Codec
+package import Model
+
+/// What a volume counts for on the node that is about to get it. `DiskPolicy` has the rule.
+extension DynamicHostVolume {
+  /// The node on which it is being created, or to which it is moving.
+  var destination: Identifier? { move?.target ?? (state == Self.pending ? nodeID : nil) }
+}
+
+extension StateReader {
+  /// Whether any volume is being created or moved.
+  package var hasIncomingVolumes: Bool { !hostVolumesByDestination.isEmpty }
+
+  /// Returns the volumes that are being created on a node or moved to it.
+  package func incomingVolumes(of node: Identifier) -> [DynamicHostVolume] {
+    hostVolumesByDestination[node]?.compactMap { hostVolumes[$0.key]?.value } ?? []
+  }
+
+  /// Returns the MB that a node has left for further volumes; nil for a client before 0.5, which does not say.
+  package func freeVolumeSpaceMB(on node: Node) -> Int? {
+    guard DiskPolicy(of: node) != nil else { return nil }
+    if let separate = DiskPolicy.separateVolumeSpaceMB(of: node) { return separate - bookedVolumeMB(on: node) }
+
+    let holders = allocations(onNode: node.id).map(\.value).filter { $0.holdsResources || $0.keepsDisk }
+    let usable = NodeColumns.left(node.nodeResources?.disk.diskMB, node.reservedResources?.disk.diskMB)
+    return Int(usable) - holders.reduce(0) { $0 + Int($1.demand.disk) } - bookedVolumeMB(on: node)
+  }
+
+  fileprivate func bookedVolumeMB(on node: Node) -> Int {
+    let unlisted = incomingVolumes(of: node.id).filter { node.hostVolumes[$0.name]?.id != $0.id.description }
+    guard !unlisted.isEmpty, let policy = DiskPolicy(of: node) else { return 0 }
+    return unlisted.reduce(0) { $0 + policy.spaceMB(of: $1) }
+  }
+}
+
+extension State {
+  /// Keeps a node's columns in step with its incoming volumes, after a change of either.
+  mutating func bookVolumes(on id: Identifier) {
+    guard let slot = columns.slot(of: id), let node = columns.nodes[slot]?.value else { return }
+
+    let sharesSpace = DiskPolicy.separateVolumeSpaceMB(of: node) == nil
+    columns.bookVolumes(megabytes: sharesSpace ? reader.bookedVolumeMB(on: node) : 0, slot)
+  }
+}
