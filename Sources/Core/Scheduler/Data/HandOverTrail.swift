@@ -26,6 +26,7 @@ package struct HandOverTrail: Sendable {
   package private(set) var next: Place?
 
   private let counts: @Sendable (HandOver) -> Bool
+  private var restoredAt: UInt64 = 0
   private var visited: Set<Place> = []
   /// Whether the notes lead in a circle, or never end.
   private var isEndless: Bool = false
@@ -38,7 +39,8 @@ package struct HandOverTrail: Sendable {
   /// - Parameter heir: the allocation that asks for the disk. A transfer to it is simply resumed.
   package init(of disk: InstanceDisk, for heir: Identifier, restoredAt: UInt64) {
     next = Place(id: disk.allocID, node: disk.nodeID)
-    counts = { $0.target != heir && $0.overrulesServers(restoredAt: restoredAt) }
+    counts = { $0.target != heir }
+    self.restoredAt = restoredAt
   }
 
   /// Takes the answer about `next`.
@@ -82,7 +84,14 @@ package struct HandOverTrail: Sendable {
 
     // A transfer that never finished has left the data with its sender.
     let wasInterrupted = copies.count > 1 && copies.last?.condition == .partial
-    let steps = copies.count - (wasInterrupted ? 2 : 1)
+    var steps = copies.count - (wasInterrupted ? 2 : 1)
+
+    // So has one that the servers saw begin and not end, unless a receiver has the data. That happens when new servers are
+    // restored from the same snapshot a second time, because both restores then have the same index.
+    let hasArrived = [.complete, .inAllocation].contains(copies[steps].condition)
+    let failed = copies.firstIndex { $0.handOver?.overrulesServers(restoredAt: restoredAt) == false }
+    if let failed, !hasArrived { steps = min(steps, failed) }
+
     let recorded = copies[0]
     let last = copies[steps]
 

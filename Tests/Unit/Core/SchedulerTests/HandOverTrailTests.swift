@@ -84,6 +84,16 @@ import Testing
     #expect(try source(required: true, sender, answer(1, .partial)) == .copy(sender))
 
     sender.handOver?.restoredAt = Self.restoredAt
-    #expect(try source(required: true, sender) == .copy(sender))
+    for condition in [DataCopy.Condition.partial, .absent, .unknown] {
+      #expect(try source(required: true, sender, answer(1, condition)) == .copy(sender))
+    }
+  }
+
+  @Test func aSecondRestoreWithTheSameIndexFindsTheNewestCopy() throws {
+    var rescued = answer(1, .complete, sentTo: 2)
+    rescued.handOver?.restoredAt = Self.restoredAt
+
+    let newest = answer(2, .complete)
+    #expect(try source(required: true, answer(0, .absent, sentTo: 1), rescued, newest) == .copy(newest))
   }
 }
