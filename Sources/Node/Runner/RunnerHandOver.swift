@@ -58,7 +58,7 @@ extension AllocationRunner {
         report()
         await finishing.wait { diskOrder != order || isLeaving || isDestroyed }
       case .move:
-        if await isOutdated(source: order.source) { await fetchDisk(order) } else { await moveDisk(order) }
+        if await isOutdated(source: order.source) { await recoverDisk(order) } else { await moveDisk(order) }
       case .copy:
         await fetchDisk(order)
       case .create where order.loss?.cause == .unreachable && handOver.expectsCopy:
@@ -110,20 +110,34 @@ extension AllocationRunner {
       announce("The data of allocation \(order.source) is not on this node any more")
       await record(.missing, of: order)
     case .holder(let source):
-      // Any report from here on, that of a stop included, has to keep the servers from releasing this directory.
-      handOver.durable = DiskProgress(.moving, of: order)
-      handOver.movedFrom = source.id
-      context.disks.noteMove(from: source.id, to: id)
-      await work { runner in
-        if runner.handOver.progress != nil { await runner.discardData() }
-        if await runner.record(.moving, of: order) { await runner.finishMove(order) }
-      }
+      await beginMove(order, from: source.id)
+    }
+  }
+
+  /// Gets the data that a restore has made the servers lose track of. The servers book an enforced disk once, so its node may have
+  /// no space for a copy. Such a disk changes hands as in an update.
+  private func recoverDisk(_ order: DiskOrder) async {
+    guard directory.geometry != nil, let holder = await rescuedHolder(after: order.source) else {
+      return await fetchDisk(order)
+    }
+    if !isDestroyed, !isLeaving, diskOrder == order { await beginMove(order, from: holder) }
+  }
+
+  private func beginMove(_ order: DiskOrder, from source: Identifier) async {
+    // Any report from here on, that of a stop included, has to keep the servers from releasing this directory.
+    handOver.durable = DiskProgress(.moving, of: order)
+    handOver.movedFrom = source
+    context.disks.noteMove(from: source, to: id)
+    await work { runner in
+      if runner.handOver.progress != nil { await runner.discardData() }
+      if await runner.record(.moving, of: order) { await runner.finishMove(order) }
     }
   }
 
   private func finishMove(_ order: DiskOrder) async {
     let source: Identifier = handOver.movedFrom
-    let old: AllocationDirectory = .init("\(context.configuration.allocationDirectory)/\(source)")
+    let rescued = await rescuedDisk(of: source).flatMap { $0.hasData ? $0 : nil }
+    let old = AllocationDirectory(rescued?.path ?? "\(context.configuration.allocationDirectory)/\(source)")
 
     // Under a new agent, the source mounts and shrinks its disk once more.
     if await context.disks.runner(source)?.waitUntilFinished() == false { return }
@@ -133,7 +147,7 @@ extension AllocationRunner {
         try directory.succeed(old, tasks: tasks)
       }
       await noteHandOver(from: source)
-      await record(.inUse, of: order)
+      if await record(.inUse, of: order), let rescued { await removeRemains(of: rescued) }
     } catch {
       handOver.movedFrom = .none
       context.disks.noteMove(from: source, to: nil)

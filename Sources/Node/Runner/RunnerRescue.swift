@@ -4,6 +4,7 @@ internal import Codec
 internal import Lifecycle
 internal import Linux
 internal import Log
+internal import LogForwarding
 internal import Model
 internal import ServerConnection
 internal import Storage
@@ -13,6 +14,8 @@ internal import Workload
 extension AllocationRunner {
   /// How long a disk that is not required waits for its instance.
   private static let rescueLifetime: Nanoseconds = .hours(24)
+  /// How long an heir waits for the rescue of a disk whose tasks have ended.
+  private static let rescueTime: Duration = .seconds(30)
 
   private var notes: HandOverNotes { HandOverNotes(in: context.store) }
 
@@ -32,12 +35,16 @@ extension AllocationRunner {
     // The sender's note names this allocation, so the node has to remember that the data never arrived.
     let isFailedHeir = !hasData && handOver.progress?.source.isNone == false
     guard isForgotten || isFailedHeir else { return true }
-    if hasData, await !hasDataDirectory() { return true }
+
+    // An earlier agent may have renamed the directory already.
+    let path = "\(context.configuration.allocationDirectory)/rescued/\(id)"
+    let hasBegun = await BlockingPool.node.run { Files.exists(path) }
+    if hasData, !hasBegun, await !hasDataDirectory() { return true }
 
     var rescued = RescuedDisk()
     rescued.disk = instanceDisk
     rescued.tasks = machine.order
-    if hasData { rescued.path = "\(context.configuration.allocationDirectory)/rescued/\(id)" }
+    if hasData { rescued.path = path }
     if !hasData || !requiresDisk { rescued.expiry = Moment.now.wall + Self.rescueLifetime }
 
     do {
@@ -74,6 +81,38 @@ extension AllocationRunner {
     }
   }
 
+  /// Returns the allocation whose rescued disk has the data of `source`, if that data has never left this node.
+  func rescuedHolder(after source: Identifier) async -> Identifier? {
+    var holder = source
+    var visited: Set<Identifier> = [source, id]
+    do throws(StorageError) {
+      while let note = try await notes.note(about: holder) {
+        guard note.nodeID == allocation.nodeID, !note.isChosen, visited.insert(note.target).inserted else { return nil }
+        holder = note.target
+      }
+    } catch {
+      return nil
+    }
+
+    // The forgotten allocation is being destroyed at the same time.
+    let last = holder
+    _ = await waitUntil(within: Self.rescueTime) { await rescuedDisk(of: last) != nil || machine.isStopping }
+    return await rescuedDisk(of: last)?.hasData == true ? last : nil
+  }
+
+  /// Returns nil also if the database cannot be read.
+  func rescuedDisk(of allocation: Identifier) async -> RescuedDisk? { try? await notes.rescuedDisk(of: allocation) }
+
+  /// Deletes what is left of a rescued disk whose data this allocation has taken.
+  func removeRemains(of rescued: RescuedDisk) async {
+    do {
+      try await BlockingPool.node.run { try AllocationDirectory(rescued.path).remove() }
+      try await notes.remove(rescued)
+    } catch {
+      log.warn("failed to delete the remains of a rescued disk, ignoring", ["error": "\(error)"])
+    }
+  }
+
   /// Notes that this allocation has taken the data of another one on this node.
   func noteHandOver(from source: Identifier) async {
     do throws(StorageError) {
@@ -84,8 +123,10 @@ extension AllocationRunner {
   }
 
   private func moveData(to rescued: AllocationDirectory) async throws(SystemError) {
-    try await BlockingPool.node.run { [directory, tasks = machine.order] () throws(SystemError) in
-      try rescued.takeData(from: directory, tasks: tasks)
+    try await BlockingPool.node.run {
+      [id, directory, forwarder = context.logForwarder, tasks = machine.order] () throws(SystemError) in
+      forwarder?.release(allocation: id.description)
+      try rescued.rescue(directory, tasks: tasks)
     }
   }
 

@@ -143,9 +143,9 @@ import Testing
     }
   }
 
-  @Test func aDiskThatWasHandedOnSinceTheSnapshotIsAdopted() async throws {
+  @Test(arguments: [false, true]) func aDiskThatWasHandedOnSinceTheSnapshotIsAdopted(isEnforced: Bool) async throws {
     try await Scratch.with { scratch in
-      let agent = try Agent(scratch, .both)
+      let agent = try Agent(scratch, .both, clientSettings: "enforce_ephemeral_disk = \(isEnforced)")
       try await agent.start()
       let snapshot = scratch.folder + "/first.snap"
       var holders: [String] = []
@@ -167,6 +167,10 @@ import Testing
       for _ in 0..<2 {
         try await agent.succeeds("operator", "snapshot", "restore", snapshot)
         try await expectNextHolder()
+
+        // An enforced disk changes hands, so its node needs no space for a copy.
+        let forgotten = holders[holders.count - 2]
+        #expect(Files.exists("\(agent.dataFolder)/alloc/rescued/\(forgotten)") != isEnforced)
       }
       try await agent.stop("keeps")
     }

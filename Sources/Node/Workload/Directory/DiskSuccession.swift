@@ -11,6 +11,21 @@ extension AllocationDirectory {
     try setPreparedFilesAside(tasks: tasks)
     try takeData(from: old, tasks: tasks)
   }
+
+  /// Takes the data of an ended allocation that is about to be deleted. It needs no free space, because a disk of an enforced size
+  /// is renamed whole. It can be repeated after a crash.
+  package func rescue(_ old: AllocationDirectory, tasks: [String]) throws(SystemError) {
+    guard old.disk.exists || disk.exists else { return try takeData(from: old, tasks: tasks) }
+
+    if !disk.exists {
+      let parent = Files.parent(of: path)
+      try Files.makeDirectories(parent, permissions: 0o711)
+      try old.disk.unmount()
+      try Files.rename(old.path, to: path)
+      try FileDescriptor.open(parent, [.readOnly, .directory]).synchronize()
+    }
+    try disk.restore()
+  }
 }
 
 /// Hands a disk of an enforced size to the next allocation, without copying its data.

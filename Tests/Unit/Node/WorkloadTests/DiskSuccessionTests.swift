@@ -84,6 +84,21 @@ struct DiskSuccessionTests {
     }
   }
 
+  @Test func aRescueNeedsNoSpaceAndCanBeRepeated() throws {
+    try withEndedAllocation { node, old in
+      try node.shell("fallocate -l 60M filler")
+      let rescued = AllocationDirectory(node.path + "/rescued/old")
+      try rescued.rescue(old, tasks: ["t"])
+      try rescued.disk.unmount()
+      try rescued.rescue(old, tasks: ["t"])
+      try old.remove()
+
+      try node.standby("new", megabytes: 100).succeed(rescued, tasks: ["t"])
+      try rescued.remove()
+      try node.shell("cmp -n 80M new/alloc/data/rows /dev/zero")
+    }
+  }
+
   @Test func aFailureLeavesTheDataForTheNextAttempt() throws {
     try withEndedAllocation { node, old in
       for megabytes: UInt64 in [70, 300] {
