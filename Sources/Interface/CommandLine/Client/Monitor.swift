@@ -55,7 +55,7 @@ struct Monitor {
         if hasFailures { printFailedPlacements(of: evaluation) } else if let verdict { watch.report(verdict) }
 
         // Scripts for Nomad register system jobs before their nodes exist.
-        let awaitsNodes = try !hasFailures && client.health(of: job)?.wanted == 0
+        let awaitsNodes = try type == .system && !hasFailures && client.health(of: job)?.wanted == 0
         return awaitsNodes ? JobExitStatus.succeeded : JobExitStatus.blocked
       }
 
