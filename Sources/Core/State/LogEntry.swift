@@ -105,7 +105,7 @@ public enum LogEntry: Sendable, Equatable {
     case .planResult(let value) where value.needsFormat5: (kind: 11, format: 5)
     case .planResult(let value) where value.dependencies != nil || !value.gangVariables.isEmpty: (kind: 11, format: 4)
     case .planResult(let value): (kind: 11, format: value.placements.contains(where: \.isStandby) ? 4 : 1)
-    case .templateOrders(let value) where !value.triedWhileDown.isEmpty: (kind: 79, format: 6)
+    case .templateOrders(let value) where value.keepsDecisions || !value.triedWhileDown.isEmpty: (kind: 79, format: 6)
     case .templateOrders(let value): (kind: 79, format: value.needsFormat5 ? 5 : 4)
     case .diskChange: (kind: 86, format: 5)
     case .allocationClientUpdates(let value) where value.updates.contains(where: \.needsFormat5): (kind: 12, format: 5)

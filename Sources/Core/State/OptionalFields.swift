@@ -22,6 +22,7 @@ extension LogEntry {
       return .planResult(value)
     case .templateOrders(var value) where format < 6:
       value.triedWhileDown = []
+      value.keepsDecisions = false
       for place in value.orders.indices where format < 5 {
         value.orders[place].changes = value.orders[place].changes.withoutBases
       }

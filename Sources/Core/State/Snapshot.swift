@@ -58,6 +58,7 @@ public struct StateEncoder: Sendable {
 
   /// Begins at the header.
   public init(_ reader: StateReader) {
+    writer.logFormat = reader.logFormat
     sections = [HeaderSection(reader: reader)]
     for table in Table.stored {
       if table.id == .allocations, let staged = reader.staged { sections.append(StagedSection(staged: staged)) }
@@ -199,6 +200,7 @@ public struct StateDecoder: Sendable {
   public consuming func finish() throws(CodecError) -> State {
     guard sawHeader, sawEnd else { throw CodecError(offset: 0, problem: "the snapshot is cut off") }
     AllocationTable.indexAll(in: &state.reader)
+    if state.reader.logFormat < State.rolloutRecordFormat { state.rebuildRolloutRecords() }
     return state
   }
 

@@ -3,6 +3,8 @@ import Model
 
 /// Frames the items of a snapshot and cuts them into pieces.
 struct SnapshotWriter: Sendable {
+  /// That of the state which is written.
+  var logFormat: UInt8 = 1
   private var current: BinaryWriter = BinaryWriter()
   private var pieceBytes: Int = 0
   /// Complete pieces that have not been taken yet.

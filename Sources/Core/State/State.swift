@@ -61,13 +61,22 @@ public struct State: Sendable {
     reader.index = index
     reader.time = time
     var changes = Changes(index: index, entryKind: entry.kind)
+    let format = entry.format
+
+    var jobsBeforeRebuild: OrderedTable<JobKey, StoredJob>?
+    if reader.logFormat < Self.rolloutRecordFormat, format >= Self.rolloutRecordFormat {
+      jobsBeforeRebuild = reader.jobs
+      rebuildRolloutRecords()
+    }
+
     do throws(StateError) {
       try apply(entry, &changes)
     } catch {
       (reader.index, reader.time) = before
+      if let jobsBeforeRebuild { reader.jobs = jobsBeforeRebuild }
       return .failure(error)
     }
-    reader.logFormat = max(reader.logFormat, entry.format)
+    reader.logFormat = max(reader.logFormat, format)
     storeDeploymentCounts(&changes)
     deriveJobStatus(&changes)
     deriveCSI(after: entry, &changes)
@@ -296,6 +305,11 @@ public struct State: Sendable {
     }
     countStandby(old?.value, allocation)
     if let old, !old.value.isTerminal, allocation.isTerminal, !allocation.isStandby { leaveDeployment(allocation) }
+    if let old, !old.value.isTerminal,
+      allocation.isTerminal || allocation.job.value.version != old.value.job.value.version
+    {
+      recordInstance(leftBy: old.value, because: allocation.stopReason)
+    }
     account(old?.value, allocation, &changes)
     count(old?.value, allocation, key, &changes)
     changes.records.append(.allocation(record))
@@ -369,6 +383,7 @@ public struct State: Sendable {
   mutating func removeNode(_ id: Identifier, _ changes: inout Changes) {
     guard let old = reader.nodes.remove(id) else { return }
     columns.remove(id)
+    forgetInstances(onNode: id)
     indexName(of: id, from: old.value.name, to: nil)
     indexCSIPlugins(of: id, from: old, to: nil)
     changes.records.append(.nodeRemoved(old))

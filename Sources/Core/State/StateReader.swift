@@ -229,6 +229,19 @@ public struct StateReader: Sendable {
   public func blockedEvaluations(ofJob key: JobKey) -> [Shared<Evaluation>] {
     activity[key]?.blockedEvaluations.compactMap(evaluation) ?? []
   }
+  /// Its pending evaluations, by id. This costs the same however many others it has.
+  public func pendingEvaluations(ofJob key: JobKey) -> [Shared<Evaluation>] {
+    gather(activity[key]?.pendingEvaluations, from: evaluations)
+  }
+  /// A version of a job. Allocations know their version, also when the job's history has dropped it.
+  public func version(_ number: UInt64, ofJob key: JobKey) -> Shared<Job>? {
+    if let kept = jobs[key]?.version(number)?.spec { return kept }
+
+    let createIndex = jobs[key]?.spec.value.createIndex
+    return allocations(ofJob: key).lazy.map(\.value.job).first {
+      $0.value.version == number && $0.value.createIndex == createIndex
+    }
+  }
   /// The deployments of a job, by id.
   public func deployments(ofJob key: JobKey) -> [Shared<Deployment>] {
     gather(deploymentsByJob[key], from: deployments)

@@ -64,6 +64,11 @@ public struct StoredJob: Sendable {
   public internal(set) var dependencies: Shared<DependencyProgress>?
   /// The last rollout of each group. Empty until all servers read log format 6.
   public internal(set) var rollouts: [String: Rollout] = [:]
+  /// What has been decided about template values.
+  public internal(set) var valueRollouts: [ValueRollout] = []
+  /// The version with which an instance was last available, from when that allocation ends or is updated in place until the next
+  /// successful deployment.
+  public internal(set) var lastAvailableVersions: OrderedTable<Instance, UInt64> = .init()
 
   /// The current version's specification.
   public var spec: Shared<Job> { versions[0].spec }
@@ -155,6 +160,7 @@ public struct JobActivity: Equatable, Sendable {
   public internal(set) var openEvaluations = 0
   /// The blocked ones, ascending. There is rarely more than one.
   var blockedEvaluations: [Identifier] = []
+  var pendingEvaluations: StateReader.IdentifierSet = .init()
 
   var isEmpty: Bool { allocations == 0 && evaluations == 0 }
 
@@ -177,6 +183,13 @@ public struct JobActivity: Equatable, Sendable {
   mutating func count(_ evaluation: Evaluation, _ amount: Int) {
     evaluations += amount
     if evaluation.isOpen { openEvaluations += amount }
+    if evaluation.status == .pending, amount > 0 {
+      pendingEvaluations.set(evaluation.id, StateReader.Nothing())
+    } else if evaluation.status == .pending {
+      pendingEvaluations.remove(evaluation.id)
+      // An emptied table keeps its storage, and most jobs have no pending evaluation.
+      if pendingEvaluations.isEmpty { pendingEvaluations = OrderedTable() }
+    }
     guard evaluation.status == .blocked else { return }
 
     blockedEvaluations.removeAll { $0 == evaluation.id }

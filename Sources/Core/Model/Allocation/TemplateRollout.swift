@@ -97,7 +97,7 @@ public struct TemplateStatus: Record {
   public var failed: [SourceChange] = []
   /// What went wrong with the last of them.
   public var failure: String = ""
-  /// Its earlier values had stopped working before these changes came, and it has not been healthy since.
+  /// Only clients of release 0.4 set this, and no decision reads it. It is kept so that their logs replay unchanged.
   public var wasFailing: Bool = false
 
   /// Every field at its default: zero, empty or absent.
@@ -122,7 +122,7 @@ public struct TemplateOrder: Record {
     /// A new value has ended a halt, and others go first.
     case wait
     case take
-    /// Nothing is watched or reverted: an operator lets them through, or the allocation is on a bad node.
+    /// Nothing is watched or reverted: an operator lets them through.
     case force
     case halt
   }

@@ -2,25 +2,7 @@ import Codec
 import Model
 import State
 
-/// One index of a group, or its work on one node. Allocations come and go as it is replaced.
-struct Instance: Hashable {
-  private let group: String
-  private let index: UInt32
-  private let node: Identifier?
-
-  init(_ allocation: StoredAllocation) {
-    group = allocation.groupName
-    index = allocation.nameIndex
-    node = allocation.job.value.runsOnEveryNode ? allocation.nodeID : nil
-  }
-
-  /// Of a job that runs by count.
-  init(group: String, index: Int) {
-    self.group = group
-    self.index = UInt32(clamping: index)
-    node = nil
-  }
-
+extension Instance {
   /// Returns the newest allocation of each instance, or the newest that is still to run if there is one. Standbys and a service's
   /// canaries hold no instance.
   static func lastAllocations(of job: Job, among all: [Shared<StoredAllocation>]) -> [StoredAllocation] {
@@ -43,11 +25,6 @@ extension StoredAllocation {
   var isCanary: Bool { deploymentStatus?.canary == true }
 
   var healthyDeadline: Nanoseconds { group?.update?.healthyDeadline ?? .minutes(5) }
-
-  /// Whether it has shown that its version works. A system job's allocation gets no verdict outside of a deployment.
-  var hasPassedTrial: Bool {
-    !isCanary && deploymentStatus?.healthy ?? (deploymentID.isNone && clientStatus == .running)
-  }
 
   func mayServe(_ state: StateReader) -> Bool { Availability(of: self, ignoresChecks: false, state).mayServe }
 

@@ -83,6 +83,7 @@ extension State {
   mutating func apply(_ payload: TemplateOrders, _ changes: inout Changes) throws(StateError) {
     try apply(payload.rescheduling, &changes)
     let triedWhileDown = Dictionary(payload.triedWhileDown.map { ($0.allocation, $0.changes) }) { _, last in last }
+    var given: [TemplateOrder] = []
     for var order in payload.orders {
       guard let old = reader.allocations[order.allocation] else { continue }
       var allocation: StoredAllocation = old.value
@@ -93,7 +94,9 @@ extension State {
       put(allocation, replacing: old, &changes)
 
       for base in order.changes.compactMap(\.base) { noteUse(of: base) }
+      given.append(order)
     }
+    recordValueRollouts(given)
   }
 
   /// Remembers when an allocation became unknown, and when it was heard of again.

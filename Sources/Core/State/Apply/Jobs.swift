@@ -74,6 +74,7 @@ extension State {
     if keepsProvenVersions { spared += stored.provenVersions.map(\.spec.value.version) }
 
     stored.versions.insert(StoredJob.Version(spec: Shared(spec)), at: 0)
+    stored.trimRolloutRecords()
     var untagged = 0
     let kept = stored.keptVersions
     stored.versions.removeAll { version in

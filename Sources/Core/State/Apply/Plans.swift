@@ -24,7 +24,7 @@ extension State {
     inheritImages(by: plan, key)
     var new = NewAllocations(plan, reader, columns)
     for placement in plan.placements {
-      let other = placement.jobVersion.flatMap { $0 == plan.jobVersion ? nil : spec($0, key) }
+      let other = placement.jobVersion.flatMap { $0 == plan.jobVersion ? nil : reader.version($0, ofJob: key) }
       guard let spec = other ?? own else { continue }
       let isPlain = other == nil && placement.grants.isEmpty
       let demand =
@@ -75,7 +75,7 @@ extension State {
       }
       let count: Int
       if let version = placement.jobVersion, version != plan.jobVersion,
-        let other = spec(version, key)
+        let other = reader.version(version, ofJob: key)
       {
         count = other.value.taskGroups.count
       } else {
@@ -109,15 +109,6 @@ extension State {
       reader.deployments[plan.deploymentID] == nil
     {
       throw .noSuchDeployment(plan.deploymentID)
-    }
-  }
-
-  /// An earlier version of a job. What runs it may outlive its record among the job's versions.
-  private func spec(_ version: UInt64, _ key: JobKey) -> Shared<Job>? {
-    if let kept = reader.jobs[key]?.version(version)?.spec { return kept }
-    let createIndex = reader.jobs[key]?.spec.value.createIndex
-    return reader.allocations(ofJob: key).lazy.map(\.value.job).first {
-      $0.value.version == version && $0.value.createIndex == createIndex
     }
   }
 

@@ -110,6 +110,8 @@ public struct TemplateOrders: Record {
   public var rescheduling: AllocationTransitions = AllocationTransitions()
   /// The allocations whose `valuesTriedWhileDown` change with these orders.
   public var triedWhileDown: [ValuesTriedWhileDown] = []
+  /// Makes this an entry of log format 6, so that snapshots keep what it decides as a `ValueRollout`.
+  public var keepsDecisions: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -119,6 +121,7 @@ public struct TemplateOrders: Record {
     v.field(1, "Orders", &orders)
     v.field(2, "Rescheduling", &rescheduling)
     v.field(3, "TriedWhileDown", &triedWhileDown)
+    v.field(4, "KeepsDecisions", &keepsDecisions)
   }
 }
 

@@ -29,6 +29,13 @@ enum JobTable: StateTable {
     payload.status = job.status
     payload.queued = job.queued
     payload.rollouts = job.rollouts
+    if snapshot.logFormat >= State.rolloutRecordFormat {
+      payload.valueRollouts = job.valueRollouts
+      payload.instances = job.lastAvailableVersions.map { instance, version in
+        InstanceItem(
+          group: instance.group.text, index: instance.index, node: instance.node, lastAvailableVersion: version)
+      }
+    }
     payload.dependencies = job.dependencies?.value
     payload.modifyIndex = job.modifyIndex
     payload.summaryIndex = job.summaryIndex
@@ -52,11 +59,18 @@ enum JobTable: StateTable {
           submission: version.submission.map { Shared($0) }, images: version.images))
     }
     guard !versions.isEmpty else { throw CodecError(offset: 0, problem: "a snapshot's job has no version") }
+
+    var lastAvailable = OrderedTable<Instance, UInt64>()
+    for stored in item.instances {
+      lastAvailable.set(
+        Instance(group: stored.group, index: stored.index, node: stored.node), stored.lastAvailableVersion)
+    }
     return StoredJob(
       versions: versions, status: item.status, queued: item.queued, lastLaunch: item.lastLaunch,
       scalingEvents: item.scalingEvents.mapValues(\.events), modifyIndex: item.modifyIndex,
       summaryIndex: item.summaryIndex, keptVersions: item.keptVersions ?? State.keptJobVersions,
-      dependencies: item.dependencies.map { Shared($0) }, rollouts: item.rollouts)
+      dependencies: item.dependencies.map { Shared($0) }, rollouts: item.rollouts, valueRollouts: item.valueRollouts,
+      lastAvailableVersions: lastAvailable)
   }
 
   static func index(_ row: Row, in state: inout State) {
@@ -119,6 +133,8 @@ struct JobItem: Record {
   var summaryIndex: UInt64 = 0
   var dependencies: DependencyProgress?
   var rollouts: [String: Rollout] = [:]
+  var valueRollouts: [ValueRollout] = []
+  var instances: [InstanceItem] = []
 
   /// A list in a map needs a record of its own in the binary format.
   struct ScalingEvents: Record {
@@ -137,5 +153,7 @@ struct JobItem: Record {
     v.field(8, "SummaryIndex", &summaryIndex)
     v.field(9, "Dependencies", &dependencies)
     v.field(10, "Rollouts", &rollouts)
+    v.field(11, "ValueRollouts", &valueRollouts)
+    v.field(12, "Instances", &instances)
   }
 }
