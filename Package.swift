@@ -262,8 +262,7 @@ let modules: [Target] = [
     "Node/DriverManagement",
     [
       "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "Devices", "Drivers", "Fingerprint", "Images", "Isolation",
-      "Lifecycle",
-      "Linux", "Log", "Model", "Net", "Plugins", "ProxyConfig", "Supervisor", "Workload",
+      "Lifecycle", "Linux", "Log", "Model", "Net", "Plugins", "ProxyConfig", "Supervisor", "Workload",
     ]),
   module(
     "Node/Runner",

@@ -90,6 +90,10 @@ struct RootLayout {
     if sandbox.mounts.contains(where: { $0.target.lies(below: entry.target) }) { return false }
     if sandbox.cannotWrite(in: entry) { return true }
 
+    // A bind would hide what the task wrote before a restart. At a first start the layer does not exist.
+    let written = try? FileDescriptor.open(root.upperLayer(at: entry.target), [.readOnly, .directory]).entries(limit: 1)
+    if written?.isEmpty == false { return false }
+
     let holdsOtherEntry = root.entries.contains { $0.target.lies(below: entry.target) }
     return user.isFixed && !holdsOtherEntry && !survey.mayWrite(reader, in: path)
   }

@@ -54,6 +54,15 @@ import Testing
     #expect(layOut(entry) { $0.user = "54321" }.root?.entries == [entry])
   }
 
+  @Test func aDirectoryInWhichTheTaskHasWrittenIsNotBoundAtARestart() throws {
+    let entry = ChrootEntry(folder.file("opt"), "/opt")
+    try Files.makeDirectories(root([entry]).upperLayer(at: "/opt"))
+    #expect(layOut(entry) { $0.user = "54321" }.root?.entries.first?.bind != nil)
+
+    try folder.write("layers/opt/upper/state", "")
+    #expect(layOut(entry) { $0.user = "54321" }.root?.entries == [entry])
+  }
+
   @Test func aLinkStaysOnlyWhereItLeadsToItsTarget() throws {
     try FileDescriptor.open(folder.file("opt/app")).makeSymbolicLink("current", to: "7")
     try FileDescriptor.open(folder.file("task")).makeSymbolicLink("current", to: "7")
