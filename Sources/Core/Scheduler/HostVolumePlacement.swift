@@ -2,7 +2,7 @@ public import Codec
 public import Model
 public import State
 
-/// Chooses the node of a new dynamic host volume.
+/// Finds the nodes that can have a dynamic host volume.
 public enum HostVolumePlacement {
   /// No node can have the volume.
   public struct Failure: Error {
@@ -10,33 +10,39 @@ public enum HostVolumePlacement {
     public let message: String
   }
 
-  /// Of the nodes that can have the volume, the one with the fewest others. Nodes in the pool of jobs that name none come first.
-  /// A volume that names its node may go to one that takes no new allocations.
-  /// - Parameter otherObstacle: a further reason why a node will not do.
-  public static func node(
-    for volume: DynamicHostVolume, state: StateReader, region: String, otherObstacle: (Node) -> String? = { _ in nil }
-  ) throws(Failure)
+  /// Chooses the node of a new volume.
+  public static func node(for volume: DynamicHostVolume, state: StateReader, region: String) throws(Failure)
     -> Identifier
   {
+    try nodes(for: [volume], asked: volume.nodeID.isNone ? nil : volume.nodeID, state: state, region: region)[0]
+  }
+
+  /// Returns the nodes that can have all these volumes of one namespace, and at least one. Nodes in the pool of jobs that name none
+  /// come first, and then those with the fewest other volumes.
+  /// - Parameter asked: the only node to consider. It may be one that takes no new allocations.
+  static func nodes(for volumes: [DynamicHostVolume], asked: Identifier?, state: StateReader, region: String)
+    throws(Failure) -> [Identifier]
+  {
+    let first = volumes[0]
     var counts: [Identifier: Int] = [:]
     var namesakes: Set<Identifier> = []
     for (_, other) in state.hostVolumes {
       counts[other.value.move?.target ?? other.value.nodeID, default: 0] += 1
-      guard other.value.name == volume.name else { continue }
+      guard volumes.contains(where: { $0.name == other.value.name }) else { continue }
       namesakes.insert(other.value.nodeID)
       if let move = other.value.move { namesakes.formUnion([move.source, move.target]) }
     }
 
     // A volume is of use only on a node where the jobs of its namespace can run.
-    let namespace = state.namespace(volume.namespace)?.value
+    let namespace = state.namespace(first.namespace)?.value
     let pools = namespace?.nodePoolConfiguration ?? NamespaceNodePoolConfiguration()
     let constraints =
-      volume.constraints.map { NodeConstraint($0, region: region) }
+      volumes.flatMap(\.constraints).map { NodeConstraint($0, region: region) }
       + (namespace?.neededAttributes ?? []).map(NodeConstraint.init(needing:))
 
     var comparison: OperandComparison = OperandComparison()
-    func obstacle(on node: Node) -> String? {
-      guard node.status == .ready, node.schedulingEligibility == .eligible || !volume.nodeID.isNone else {
+    func obstacle(to volume: DynamicHostVolume, on node: Node) -> String? {
+      guard node.status == .ready, node.schedulingEligibility == .eligible || asked != nil else {
         return "not ready or not eligible"
       }
       guard ["", NodeSelection.poolOfAllNodes, node.nodePool].contains(volume.nodePool) else {
@@ -51,6 +57,9 @@ public enum HostVolumePlacement {
       if !volume.pluginID.isEmpty, node.attributes[HostVolumeRPC.attribute(ofPlugin: volume.pluginID)] == nil {
         return "without the plugin \"\(volume.pluginID)\""
       }
+      if volume.move != nil, node.attributes[HostVolumeMove.nodeAttribute] == nil {
+        return "of a release that cannot move volumes"
+      }
       return constraints.first { !$0.holds(on: node, comparing: &comparison) }.map {
         "failing the constraint \($0.text)"
       }
@@ -60,20 +69,32 @@ public enum HostVolumePlacement {
     }
 
     var reasons: [String: Int] = [:]
-    var best: Node?
-    for (id, node) in state.nodes where volume.nodeID.isNone || id == volume.nodeID {
-      if let reason = obstacle(on: node.value) ?? otherObstacle(node.value) {
+    var found: [Node] = []
+    for (id, record) in state.nodes where asked ?? id == id {
+      let node = record.value
+      let obstacles = volumes.compactMap { obstacle(to: $0, on: node) }
+      if let reason = obstacles.first ?? lackOfSpace(for: volumes, on: node, state) {
         reasons[reason, default: 0] += 1
-      } else if best.map({ rank(node.value) < rank($0) }) ?? true {
-        best = node.value
+      } else {
+        found.append(node)
       }
     }
-    if let best { return best.id }
+    if !found.isEmpty { return found.sorted { rank($0) < rank($1) }.map(\.id) }
+
     let lines: [String] = reasons.sorted { $0.key < $1.key }.map {
       "\($0.value) \($0.value == 1 ? "node" : "nodes") \($0.key)"
     }
-    let none: String = volume.nodeID.isNone ? "the cluster has no nodes" : "no node has the id \(volume.nodeID)"
+    let none: String = asked.map { "no node has the id \($0)" } ?? "the cluster has no nodes"
     throw Failure(
-      message: "could not place volume \"\(volume.name)\": \(lines.isEmpty ? none : lines.joined(separator: ", "))")
+      message: "could not place volume \"\(first.name)\": \(lines.isEmpty ? none : lines.joined(separator: ", "))")
+  }
+
+  /// Returns the reason why a node's disk cannot take these volumes; nil if it can.
+  package static func lackOfSpace(for volumes: [DynamicHostVolume], on node: Node, _ state: StateReader) -> String? {
+    guard let policy = DiskPolicy(of: node) else { return nil }
+
+    let needed = volumes.reduce(0) { $0 + policy.spaceMB(of: $1) }
+    guard needed > 0, let free = state.freeVolumeSpaceMB(on: node), free < needed else { return nil }
+    return "without \(needed) MiB of free disk space"
   }
 }

@@ -42,6 +42,7 @@ extension SchedulingRun {
       for reason in group.waits { waits.add(reason, to: group.name) }
     }
 
+    offerVolumeStandbys()
     advanceReplacements(of: &decision, beside: surplus)
     cancelUnclaimedStandbys()
     admit(&decision)
@@ -55,6 +56,7 @@ extension SchedulingRun {
     }
     finishReplacements(of: decision)
     stopSurplus(surplus, of: decision)
+    prepareVolumeMoves(of: allocations, decision, random: &random)
 
     var followUps = followUp(decision.groups.flatMap(\.delayed), random: &random)
     followUps += followUp(decision.groups.flatMap(\.timeouts), because: .maxDisconnectTimeout, random: &random)
@@ -163,11 +165,14 @@ extension SchedulingRun {
 
   /// Splits requests into those that have the same nodes to choose from.
   private func batches(_ requests: [PlacementRequest], of group: TaskGroup) -> [[PlacementRequest]] {
-    let targeted: [PlacementRequest] = requests.filter { onlyNode(for: $0, of: group) != nil }
+    func hasOwnNode(_ request: PlacementRequest) -> Bool {
+      onlyNode(for: request, of: group) != nil || keptDisk(for: request, of: group) != nil
+    }
+    let targeted: [PlacementRequest] = requests.filter(hasOwnNode)
     guard !targeted.isEmpty else { return batchesByCSIVolumes(requests, of: group) }
 
     // Those that have no choice go first, so that no other takes their node.
-    let others: [PlacementRequest] = requests.filter { onlyNode(for: $0, of: group) == nil }
+    let others: [PlacementRequest] = requests.filter { !hasOwnNode($0) }
     return targeted.map { [$0] } + batchesByCSIVolumes(others, of: group)
   }
 
@@ -181,7 +186,7 @@ extension SchedulingRun {
   /// of a thousand would otherwise spend its time on explaining itself.
   static var explainedPlacements: Int { 4 }
 
-  private mutating func place(
+  mutating func place(
     _ requests: [PlacementRequest], of spec: Shared<Job>, groupIndex: Int, isOtherVersion: Bool, isDeployed: Bool,
     random: inout RandomBits
   ) {
@@ -197,6 +202,7 @@ extension SchedulingRun {
     let selection = NodeSelection(spec.value, columns)
     var candidates = selection.slots(columns)
     if let target = onlyNode(for: requests[0], of: group) { candidates.removeAll { columns.ids[Int($0)] != target } }
+    if let allowed = requests[0].allowedNodes { candidates.removeAll { !allowed.contains(columns.ids[Int($0)]) } }
     let excluded = excludeByCSIVolumes(&candidates, for: requests[0], of: group)
     let seed = random.next()
     let usesSpread = usesSpreadAlgorithm(spec.value)
@@ -231,9 +237,14 @@ extension SchedulingRun {
       ranking.countForProperties(-1, on: vacated, columns)
       // The search for victims has dropped the nodes that were closed until now.
       if !vacated.isEmpty { preemption = nil }
-      var chosen = ranking.choose(
-        index: request.nameIndex, avoiding: avoided, replacing: incumbent, preferring: sticky,
-        explaining: explains ? Self.explainedNodes : 0, use: use, random: &random)
+      let besideData = keptDisk(for: request, of: group).flatMap {
+        ranking.choice(inheriting: $0, index: request.nameIndex, use: use, random: &random)
+      }
+      var chosen =
+        besideData
+        ?? ranking.choose(
+          index: request.nameIndex, avoiding: avoided, replacing: incumbent, preferring: sticky,
+          explaining: explains ? Self.explainedNodes : 0, use: use, random: &random)
       if chosen == nil, let move = request.replacement, move.targetNode != nil {
         cancelMove(of: move.old.value)
         continue

@@ -210,6 +210,9 @@ public actor Client {
     let capacity: Int64 = NodeFingerprint.diskMB(storage, allocatedBytesInUse: inUse, configuration)
     let offered: Int64 = registeredNode.nodeResources?.disk.diskMB ?? 0
     if NodeFingerprint.differ(diskMB: capacity, offered) { return await refreshNode() }
+    if await volumeSpaceAttribute(isExact: false) != registeredNode.attributes[DiskPolicy.volumeSpaceAttribute] {
+      return await refreshNode()
+    }
 
     // An instance may need the space that its last allocation has just given back, however small a part of the node that is.
     let leastGainMB: Int64 = 8
@@ -230,9 +233,13 @@ public actor Client {
     node.attributes.merge(addedAttributes) { own, _ in own }
     node.attributes[Node.bootEpochAttribute] = bootEpoch.map { String($0) }
     node.attributes[DataCopyRequest.rescuedDisksAttribute] = await rescuedDiskCount()
+    node.attributes[DataCopyRequest.restoreAttribute] = await lastRestore()
     await cloud.describe(&node)
     await drivers.describe(&node)
     await features?.describe(&node)
+    // The servers' booking of a volume ends when the node lists it.
+    let listsOtherVolumes = node.hostVolumes != registeredNode.hostVolumes
+    node.attributes[DiskPolicy.volumeSpaceAttribute] = await volumeSpaceAttribute(isExact: listsOtherVolumes)
     node.meta = metadata?.merged ?? configuration.meta
     return node
   }

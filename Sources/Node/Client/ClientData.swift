@@ -136,6 +136,14 @@ extension Client {
     } catch {
       log.error("failed to note that the servers were restored", ["error": "\(error)"])
     }
+    Task { await refreshNode() }
+  }
+
+  /// The value of `DataCopyRequest.restoreAttribute`.
+  func lastRestore() async -> String? {
+    // A database that cannot be read must not keep the node from registering.
+    let index = (try? await notes.restoredAt()) ?? restoredAt
+    return index == 0 ? nil : String(index)
   }
 
   /// The value of `DataCopyRequest.rescuedDisksAttribute`.

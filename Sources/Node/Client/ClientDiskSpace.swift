@@ -1,11 +1,14 @@
 internal import Async
 internal import ClientConfig
 internal import Codec
+internal import Features
+internal import Fingerprint
 internal import Linux
 internal import Log
 internal import Model
 internal import Runner
 internal import ServerConnection
+internal import Volumes
 internal import Workload
 
 /// The files of an ended allocation count for no quota. So those on an enforced disk give way to new allocations, or one team's
@@ -13,9 +16,11 @@ internal import Workload
 extension Client {
   /// How long it waits for the space after that.
   private static let releaseTime: Duration = .seconds(1)
+  /// A registration waits for this. An older figure only makes the offer smaller.
+  private static let incomingMeasuringTime: Duration = .milliseconds(100)
 
   /// The used space that the node offers all the same: what the servers have booked, and what can be collected.
-  /// Space that project quotas have been promised is free to the file system, and is taken off here.
+  /// The headroom, and space that project quotas have been promised, are free to the file system and are taken off here.
   func offeredBytesInUse() async -> Int {
     let disks: [SizedDisk] = await collectableDisks().map(\.disk)
     let collectable: UInt64 = await BlockingPool.node.run { disks.reduce(0) { $0 + $1.takenBytes } }
@@ -25,7 +30,46 @@ extension Client {
 
     var booked: UInt64 = 0
     for runner in runners.values { booked += await runner.bookedBytesInUse() }
-    return Int(clamping: collectable + booked) - Int(clamping: promised)
+    if await separateVolumeBytes() == nil { booked += await bytesOfIncomingVolumes() }
+    return Int(clamping: collectable + booked) - Int(clamping: promised + DiskSpace.headroomBytes)
+  }
+
+  /// The value of `DiskPolicy.volumeSpaceAttribute`. Like the offer to allocations, it changes only in large steps.
+  func volumeSpaceAttribute(isExact: Bool) async -> String? {
+    guard let free = await separateVolumeBytes() else { return nil }
+    let megabytes = Int64(clamping: (free + (await bytesOfIncomingVolumes())) >> 20)
+
+    guard !isExact, let offered = DiskPolicy.separateVolumeSpaceMB(of: registeredNode) else { return String(megabytes) }
+    return NodeFingerprint.differ(diskMB: megabytes, Int64(offered)) ? String(megabytes) : String(offered)
+  }
+
+  /// The free space for volumes; nil if the offer to allocations covers it.
+  private func separateVolumeBytes() async -> UInt64? {
+    guard let directory = features?.hostVolumes.directory else { return nil }
+
+    return await BlockingPool.node.run { [configuration] in
+      let space = DiskSpace.unclaimed(at: directory)
+      let isShared = space?.device == DiskSpace.unclaimed(at: configuration.allocationDirectory)?.device
+      let isOfferConfigured = configuration.diskFreeMB > 0 || configuration.diskTotalMB > 0
+      return isShared && !isOfferConfigured ? nil : space?.bytes
+    }
+  }
+
+  /// What is in use of the space that the servers have booked for the volumes that are moving here.
+  private func bytesOfIncomingVolumes() async -> UInt64 {
+    guard let policy = DiskPolicy(of: registeredNode) else { return 0 }
+
+    var sum: UInt64 = 0
+    for volume in await features?.hostVolumes.incoming ?? [] {
+      let booked = UInt64(policy.spaceMB(of: volume)) << 20
+      if volume.geometry != nil {
+        sum += booked
+      } else {
+        let used = await sizes.bytes(in: [volume.hostPath], maximumAge: .zero, waiting: Self.incomingMeasuringTime)
+        sum += min(UInt64(clamping: used[volume.hostPath] ?? 0), booked)
+      }
+    }
+    return sum
   }
 
   /// What an allocation with an enforced disk waits for last: its predecessors give back space when they end.

@@ -81,8 +81,9 @@ extension AllocationRunner {
   private func waitForPredecessorElsewhere() async -> Bool {
     guard allocation.awaitsPredecessor else { return true }
 
+    let volumes = plan.group.volumes.values.contains { $0.type != "csi" } ? ", and for any volume that moves here" : ""
     let event: TaskEvent = .driverMessage(
-      "Waiting for the previous allocation to stop on its node", at: Moment.now.wall)
+      "Waiting for the previous allocation to stop on its node" + volumes, at: Moment.now.wall)
     for name in machine.order { machine.members[name]?.machine.emit(event) }
     report()
 

@@ -126,7 +126,7 @@ import Testing
 
       try await submit(
         "tied", "exec sleep 600", "constraint {\n attribute = \"${node.unique.name}\"\n value = \"one\"\n}")
-      try await user.expect("serai volume move data", code: 1, says: "job \"tied\" needs")
+      try await user.expect("serai volume move data", code: 1, says: "job \"tied\" could not run")
       try await user.expect("serai node drain -enable -dry-run \(cluster.nodes[0])", code: 2)
       try await cluster.server.stop("tied")
       try await user.expect("serai node drain -enable -dry-run \(cluster.nodes[0])")

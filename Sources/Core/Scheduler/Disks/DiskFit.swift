@@ -22,10 +22,16 @@ extension GroupRequirement {
   /// was booked without its overhead, as by release 0.4, the overhead is booked as far as it fits. The node takes the rest off its offer.
   func fit(on slot: Int, replacing incumbent: StoredAllocation?, _ use: NodeUse) -> (demand: Demand, free: NodeUse.Free)
   {
-    var demand = demand(slot, use.columns)
-    guard let incumbent else { return (demand, use.free(slot)) }
+    guard let incumbent else { return (demand(slot, use.columns), use.free(slot)) }
+    return fit(on: slot, into: use.free(slot, replacing: incumbent.demand), after: incumbent, use)
+  }
 
-    var free = use.free(slot, replacing: incumbent.demand)
+  /// - Parameter available: includes what the predecessor has booked.
+  func fit(on slot: Int, into available: NodeUse.Free, after incumbent: StoredAllocation, _ use: NodeUse)
+    -> (demand: Demand, free: NodeUse.Free)
+  {
+    var demand = demand(slot, use.columns)
+    var free = available
     let grows = ask.disk > incumbent.demand.disk - incumbent.diskOverhead
     if !grows, use.columns.diskPolicies[slot] != nil {
       free.disk = max(free.disk, incumbent.demand.disk)

@@ -28,6 +28,15 @@ extension SchedulingRun {
     return isStopping ? disk : nil
   }
 
+  /// The ended allocation whose booked disk a placement gets only on that allocation's node.
+  func keptDisk(for request: PlacementRequest, of group: TaskGroup) -> StoredAllocation? {
+    guard group.ephemeralDisk?.migrate != true, let disk = disk(for: request, of: group),
+      let holder = state.allocation(disk.allocID)?.value, holder.keepsDisk,
+      let slot = columns.slot(of: holder.nodeID), columns.diskPolicies[slot] != nil
+    else { return nil }
+    return holder
+  }
+
   /// The eligible nodes that a pinning disk rules out, for the figures of a failed placement.
   func nodes(without disk: InstanceDisk, in selection: NodeSelection) -> [(slot: Int, reason: String)] {
     let others: [Int32] = selection.slots(columns).filter { columns.ids[Int($0)] != disk.nodeID }

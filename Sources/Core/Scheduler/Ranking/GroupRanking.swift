@@ -362,7 +362,7 @@ struct GroupRanking {
   struct Choice {
     let slot: Int
     let score: Double
-    let demand: Demand
+    var demand: Demand
     var granted = Granted()
     /// All that is held of the node one by one, with the choice's part; nil when nothing of that was asked for.
     var holdings: Holdings?
@@ -466,6 +466,23 @@ struct GroupRanking {
       on: node.value, cores: columns.cores[slot], index: index, from: &holdings, random: &random)
     choice.holdings = holdings
     return choice
+  }
+
+  /// The choice of a kept disk's node, where that looks too full for a new disk. The instance would start empty on any other.
+  mutating func choice(inheriting holder: StoredAllocation, index: Int, use: NodeUse, random: inout RandomBits)
+    -> Choice?
+  {
+    guard let slot = use.columns.slot(of: holder.nodeID), use.free(slot).lacking(demand(slot, use.columns)) == .disk,
+      suits(slot, use.columns), isOpen(slot, replacing: nil, use.columns)
+    else { return nil }
+
+    let (demand, free) = requirement.fit(on: slot, into: use.free(slot), after: holder, use)
+    guard free.lacking(demand) == nil else { return nil }
+
+    // A port or a device may be taken, which the ordinary search then reports.
+    var found = try? choice(of: slot, index: index, score: 0, use: use, random: &random)
+    found?.demand = demand
+    return found
   }
 
   /// The choice of the incumbent's own node, with what it holds counted as free.

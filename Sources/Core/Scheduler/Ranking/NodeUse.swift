@@ -57,6 +57,18 @@ struct NodeUse {
     if freedDisks.insert(holder.id).inserted { columns.countKeptDisk(of: holder, times: -1) }
   }
 
+  /// Has a node offer volumes that it has yet to get. The space of those that are moving there is booked already.
+  mutating func assume(_ volumes: [DynamicHostVolume], on slot: Int) {
+    columns.assume(volumes, on: slot)
+    guard let node = columns.nodes[slot]?.value, let policy = columns.diskPolicies[slot],
+      DiskPolicy.separateVolumeSpaceMB(of: node) == nil
+    else { return }
+
+    for volume in volumes where volume.move?.target != node.id {
+      columns.withhold(Demand(cpu: 0, memory: 0, disk: Int32(clamping: policy.spaceMB(of: volume))), slot)
+    }
+  }
+
   mutating func withhold(_ reservation: Reservation, against job: Job, until end: Timestamp?) {
     let slots: [Int] = reservation.withhold(from: &columns, against: job, until: end)
     for slot in slots where columns.held[slot].contains(where: \.isStopping) { awaitedSlots.insert(slot) }

@@ -25,6 +25,8 @@ struct PlacementRequest: Sendable {
   var isCanary = false
   /// Where it ran and failed.
   var avoidedNodes: [Identifier] = []
+  /// The only nodes to consider; nil for all.
+  var allowedNodes: Set<Identifier>?
   /// With the cause `replacing`.
   var replacement: Replacement?
 

@@ -64,7 +64,8 @@ package struct DisruptionBudget {
   ) {
     let healthCheck: String? = purpose == .update ? group.update?.healthCheck : group.migrate?.healthCheck
     let prepared: Set<Identifier> = .init(
-      all.lazy.map(\.value).filter { $0.isStandby && !$0.isTerminal }.map(\.previousAllocation))
+      all.lazy.map(\.value).filter { $0.isStandby && !$0.isTerminal && !state.isAheadOfVolumes($0) }.map(
+        \.previousAllocation))
     var copies: [Instance: Member] = [:]
 
     headcount = Headcount(of: group, in: job, all, starting: starting, state)

@@ -3,7 +3,7 @@ import Model
 import State
 
 /// An instance starts only when it has ended everywhere else. A node sees to that among its own allocations; for those of other
-/// nodes, the servers tell it to wait.
+/// nodes, the servers tell it to wait. They do the same while its volumes are still moving.
 extension SchedulingRun {
   /// Holds back what the plan begins too early, and lets go of what need not wait any more.
   mutating func holdBackReplacements() {
@@ -34,7 +34,9 @@ extension SchedulingRun {
       let allocation: StoredAllocation = record.value
       guard !allocation.isTerminal, !stopped.contains(allocation.id) else { continue }
 
-      let isHeld: Bool = waits(Instance(allocation), on: allocation.nodeID, version: allocation.job.value.version)
+      let isHeld: Bool =
+        waits(Instance(allocation), on: allocation.nodeID, version: allocation.job.value.version)
+        || !state.awaitedVolumes(of: allocation).isEmpty
       if isHeld {
         isReplacing = true
         for predecessor in stopping[Instance(allocation)] ?? [] { explainWait(for: predecessor) }

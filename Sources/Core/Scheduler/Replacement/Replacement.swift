@@ -43,6 +43,8 @@ struct Replacement: Sendable {
   var isCanary: Bool = false
   /// The old allocation can stay, with a lower memory limit. That may kill it, so it is a step like any other.
   private(set) var shrinksInPlace: Bool = false
+  /// Its volumes are moving, so it always begins as a standby.
+  private(set) var followsVolumes: Bool = false
   /// Whether the budget would let the instance stay down.
   var mayStayDown: Bool = true
 
@@ -62,6 +64,14 @@ struct Replacement: Sendable {
     self.old = old
     cause = isVoluntary ? .move : .forcedMove
     maxParallel = isVoluntary ? transition.maxParallel ?? group.parallelMoves : nil
+  }
+
+  /// `VolumeMoveStep` asks the budget for it, when the volumes have been copied.
+  init(followingVolumes old: Shared<StoredAllocation>) {
+    self.old = old
+    followsVolumes = true
+    cause = .move
+    maxParallel = nil
   }
 
   init(renaming old: Shared<StoredAllocation>) {

@@ -94,7 +94,8 @@ extension SchedulingRun {
 
   /// Whether the old allocation is worth keeping until the new one is prepared.
   func prepares(_ replacement: Replacement) -> Bool {
-    replacement.cause != .forcedMove && isWorthKeeping(replacement.old.value)
+    if replacement.followsVolumes { return true }
+    return replacement.cause != .forcedMove && isWorthKeeping(replacement.old.value)
       && !swapped.contains(replacement.old.value.id)
   }
 
@@ -110,8 +111,11 @@ extension SchedulingRun {
     guard let record = standbys.unclaimed.removeValue(forKey: replacement.old.value.id) else { return nil }
     let standby: StoredAllocation = record.value
 
+    // The copy of a volume can outlast the deployment during which its standby was placed.
+    let suitsDeployment = standby.deploymentID.isNone != isDeployed || !isDeployed && state.isAheadOfVolumes(standby)
+
     guard standby.job.value.version == version(of: replacement), standby.groupName == group.name,
-      standby.deploymentID.isNone != isDeployed, (standby.deploymentStatus?.canary ?? false) == replacement.isCanary
+      suitsDeployment, (standby.deploymentStatus?.canary ?? false) == replacement.isCanary
     else {
       cancel(record)
       return nil

@@ -6,6 +6,8 @@ import State
 struct StandbyList {
   /// Those that no replacement has asked for yet. What is left at the end is cancelled.
   var unclaimed: [Identifier: Shared<StoredAllocation>] = [:]
+  /// Those on the target of a volume's move. No other replacement can use them.
+  var aheadOfVolumes: [Shared<StoredAllocation>] = []
   /// Those that have ended.
   var ended: [Identifier: [Shared<StoredAllocation>]] = [:]
   /// Whether one of a deployment is still downloading.
@@ -32,7 +34,9 @@ extension SchedulingRun {
     for record in all where record.value.isStandby {
       let standby: StoredAllocation = record.value
 
-      if standby.isTerminal {
+      if !standby.isServerTerminal, state.isAheadOfVolumes(standby) {
+        standbys.aheadOfVolumes.append(record)
+      } else if standby.isTerminal {
         standbys.ended[standby.previousAllocation, default: []].append(record)
         if standby.clientStatus == .failed, !standby.isServerTerminal {
           stop(record, .standbyFailed)
@@ -50,7 +54,7 @@ extension SchedulingRun {
     return all.filter { !$0.value.isStandby }
   }
 
-  private func canBegin(_ standby: StoredAllocation) -> Bool {
+  func canBegin(_ standby: StoredAllocation) -> Bool {
     guard case .available = condition(of: standby.nodeID), standby.desiredTransition.migrate != true,
       standby.job.value.createIndex == job?.value.createIndex
     else { return false }

@@ -50,6 +50,9 @@ package actor DynamicHostVolumes {
     exportSpace = ExportSpace(volumes: settings.directory, state: configuration.stateDirectory)
   }
 
+  /// Where `mkdir` makes its volumes. It does not exist before the first.
+  package nonisolated var directory: String { settings.directory }
+
   /// The volumes that tasks can mount, by name, together with those of the configuration.
   nonisolated func offered(beside configured: [String: HostVolumeInfo]) -> [String: HostVolumeInfo] {
     available.withLock { $0 }.merging(configured) { dynamic, _ in dynamic }
@@ -92,6 +95,7 @@ package actor DynamicHostVolumes {
     node.hostVolumes = offered(beside: node.hostVolumes).filter { !unusable.contains($0.value.id) }
     for (name, version) in pluginVersions { node.attributes[HostVolumeRPC.attribute(ofPlugin: name)] = version }
     node.attributes[HostVolumeMove.nodeAttribute] = "true"
+    node.attributes[HostVolumeMove.standbyAttribute] = "true"
     if settings.areCollectedWithNode { node.attributes[HostVolumeRPC.collectionAttribute] = "true" }
   }
 

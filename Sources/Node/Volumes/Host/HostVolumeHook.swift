@@ -20,6 +20,15 @@ package final class HostVolumeHook: TaskHook {
   }
 
   package func prepare(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) -> Readiness {
+    // The servers place a standby ahead of a moving volume, and hold it back until the volume is here.
+    let offered = dynamic.offered(beside: configured)
+    let names = context.plan.group.volumes.values.filter { $0.type != "csi" }.map {
+      $0.source(forAllocation: context.plan.index)
+    }
+    for name in names where offered[name] == nil {
+      if await dynamic.problem(ofVolumeNamed: name) == nil { return .ready }
+    }
+
     try await prerun(task, in: context)
 
     let sources: [String] = (try? volumes(of: task, templates: false, in: context).map(\.source)) ?? []

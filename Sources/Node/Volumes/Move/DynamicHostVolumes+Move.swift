@@ -15,6 +15,11 @@ extension DynamicHostVolumes {
   /// After so long the leader is told that the copy is unfinished, and asks again unless the move was cancelled.
   private static let answerTime: Duration = .seconds(2)
 
+  /// The volumes that are being copied to this node.
+  package var incoming: [DynamicHostVolume] {
+    volumes.values.filter { [.partial, .whole].contains(MovingCopy(rawValue: $0.state)) }
+  }
+
   /// Answers `HostVolumeMove.method`.
   /// - Parameter isInUse: whether a task on this node may still have the volume.
   package func takeMoveStep(_ wanted: DynamicHostVolume, servers: ServerLink, isInUse: @Sendable () async -> Bool)
@@ -115,7 +120,10 @@ extension DynamicHostVolumes {
     if volumes[wanted.id] == nil, let path = await existingPath(of: wanted) {
       throw ClientError(.invalid, "it has \(path) already: remove that if it is an old copy")
     }
-    if volumes[wanted.id] == nil { try await store(wanted, as: .partial) }
+    if volumes[wanted.id] == nil {
+      try await requireSpace(for: wanted)
+      try await store(wanted, as: .partial)
+    }
 
     var volume: DynamicHostVolume = wanted
     volume.hostPath = try await mount(wanted)
@@ -123,6 +131,16 @@ extension DynamicHostVolumes {
     if wanted.move?.phase == .copying { try await synchronize() }
     try await store(volume, as: .partial)
     return volume.hostPath
+  }
+
+  /// The offer that the servers went by can be some seconds old, and a full disk would crash the tasks that are here.
+  private func requireSpace(for volume: DynamicHostVolume) async throws(ClientError) {
+    let needed = volume.move?.sizeMB ?? 0
+    guard let space = await pool.run({ [directory] in DiskSpace.unclaimed(at: directory) }) else { return }
+
+    let free = Int(clamping: space.bytes >> 20)
+    guard needed > free else { return }
+    throw ClientError(.invalid, "volume \"\(volume.name)\" needs \(needed) MiB of disk space, and \(free) are free")
   }
 
   private func deleteCopy(_ volume: DynamicHostVolume, after move: HostVolumeMove) async throws(ClientError) {

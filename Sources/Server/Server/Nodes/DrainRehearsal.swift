@@ -13,6 +13,8 @@ struct DrainRehearsal {
   private let spec: DrainSpec
   private let shouldStop: () -> Bool
   private var dryRun: DryRun
+  /// What the files of each volume on the node take.
+  var usedBytes: [Identifier: Int64] = [:]
   private var state: State { dryRun.cluster.state }
 
   /// - Parameter shouldStop: once it is true the result is incomplete, and must not be used.
@@ -58,12 +60,16 @@ struct DrainRehearsal {
   }
 
   /// Why a volume that is to move with an allocation finds no node.
-  private func obstacleToVolumes(of allocation: StoredAllocation) -> String? {
-    for volume in state.reader.hostVolumes(of: allocation) where volume.migrate && volume.move == nil {
-      do throws(HostVolumePlacement.Failure) {
-        _ = try VolumeMoveTarget(of: volume, state).node(region: allocation.job.value.region ?? "")
+  private mutating func obstacleToVolumes(of allocation: StoredAllocation) -> String? {
+    for id in state.reader.hostVolumes(of: allocation).filter(\.migrate).map(\.id) {
+      guard state.reader.hostVolumes[id]?.value.move == nil else { continue }
+
+      var request = VolumeMoveRequest(Identifier(using: &dryRun.random), of: id, by: .drain)
+      request.usedBytes = usedBytes
+      do throws(VolumeMoveRequest.Refusal) {
+        _ = try dryRun.begin(request, region: allocation.job.value.region ?? "")
       } catch {
-        return error.message
+        return error.sentence(state.reader)
       }
     }
     return nil

@@ -1,3 +1,4 @@
+internal import Async
 public import Codec
 internal import Explain
 public import Model
@@ -18,49 +19,94 @@ public struct VolumeMoveEndpoints: Subsystem {
   public func begin(_ id: Identifier, namespace: String, to node: Identifier?, force: Bool) async throws(ServerError)
     -> DynamicHostVolume
   {
-    let region: String = configuration.region
-    let moving: DynamicHostVolume = try await dryRuns.run { dryRun, _ throws(ServerError) in
-      var volume: DynamicHostVolume = try HostVolumeEndpoints.hostVolume(id, namespace, in: dryRun.cluster.state.reader)
-      guard node != volume.nodeID else {
-        throw ServerError(.conflict, "volume \"\(volume.name)\" is on that node already")
-      }
+    _ = try HostVolumeEndpoints.hostVolume(id, namespace, in: reader)
 
-      var move: HostVolumeMove = .init()
-      move.id = Identifier.random()
-      move.source = volume.nodeID
-      move.isForced = force
-      do throws(HostVolumePlacement.Failure) {
-        move.target = try VolumeMoveTarget(of: volume, isForced: force, dryRun.cluster.state).node(node, region: region)
+    var request = VolumeMoveRequest(Identifier.random(), of: id, by: force ? .force : .command)
+    request.node = node
+    return try await begin(request).volumes[0]
+  }
+
+  func begin(_ asked: VolumeMoveRequest) async throws(ServerError) -> VolumeMove {
+    var request = asked
+    for volume in asked.volumes(reader) { request.usedBytes[volume.id] = try await usedBytes(of: volume) }
+
+    let move = try await dryRuns.run { [request, region = configuration.region] dryRun, _ throws(ServerError) in
+      do throws(VolumeMoveRequest.Refusal) {
+        return try dryRun.begin(request, region: region)
       } catch {
-        throw ServerError(.conflict, error.message)
+        throw ServerError(.conflict, error.sentence(dryRun.cluster.state.reader))
       }
-
-      volume.move = move
-      volume.moveProblem = ""
-      return volume
     }
 
-    try await update(moving) { state throws(ServerError) in
-      let isTaken: Bool = state.hostVolumes.contains { _, other in
-        other.value.name == moving.name && [other.value.nodeID, other.value.move?.target].contains(moving.move?.target)
+    for (position, volume) in move.volumes.enumerated() {
+      do throws(ServerError) {
+        try await update(volume) { state throws(ServerError) in
+          let begun = VolumeMove(move.id, to: move.target, in: state)
+          guard position == 0 || begun?.phase.isReversible == true else { throw Self.overtaken }
+          try Self.requirePlace(for: volume, on: move.target, state)
+
+          var random = SystemRandomNumberGenerator()
+          return move.change(of: volume, entering: .copying, state, random: &random)
+        }
+      } catch {
+        // The others must not move alone. If the leadership is lost, the next leader finds no place for their standbys.
+        if position > 0 { _ = try? await giveUp(move.id, to: move.target, because: error.message) }
+        throw error
       }
-      guard !isTaken else { throw Self.overtaken }
-      return HostVolumeChange(moving, entering: .copying)
     }
-    return moving
+    return move
+  }
+
+  /// Another request may have taken the name or the space since the dry run.
+  private static func requirePlace(for volume: DynamicHostVolume, on target: Identifier, _ state: StateReader)
+    throws(ServerError)
+  {
+    let isTaken = state.hostVolumes.contains { _, other in
+      other.value.name == volume.name && [other.value.nodeID, other.value.move?.target].contains(target)
+    }
+    guard !isTaken, let node = state.node(target)?.value,
+      HostVolumePlacement.lackOfSpace(for: [volume], on: node, state) == nil
+    else { throw overtaken }
+  }
+
+  /// Nil where the size does not matter, and on a client of release 0.4, which measures nothing.
+  private func usedBytes(of volume: DynamicHostVolume) async throws(ServerError) -> Int64? {
+    guard volume.isMovable, volume.move == nil, volume.geometry == nil else { return nil }
+
+    let deadline = now + Self.measuringTime
+    var backoff = Backoff(limit: .seconds(1))
+    while now < deadline, !Task.isCancelled {
+      guard reader.shown(volume).state == DynamicHostVolume.ready else { return nil }
+
+      let copy = await clients.copy(volume.id, on: volume.nodeID, measuring: true)
+      let isMeasuring = copy.condition == .complete && copy.volume != nil && copy.usedBytes == nil
+      guard isMeasuring || copy.condition == .unknown else { return copy.usedBytes }
+      await backoff.wait()
+    }
+    throw ServerError(.conflict, "the node of volume \"\(volume.name)\" has not measured it yet: try again")
   }
 
   /// Gives a move up, unless the volume has changed nodes already.
   public func cancel(_ id: Identifier, namespace: String) async throws(ServerError) -> UInt64 {
+    guard let move = try HostVolumeEndpoints.hostVolume(id, namespace, in: reader).move else { throw Self.irreversible }
+    return try await giveUp(move.id, to: move.target, because: "it was cancelled")
+  }
+
+  /// One entry decides for all volumes of the move.
+  func giveUp(_ id: Identifier, to target: Identifier, because reason: String) async throws(ServerError) -> UInt64 {
     try await core.propose { state throws(ServerError) in
-      let volume: DynamicHostVolume = try HostVolumeEndpoints.hostVolume(id, namespace, in: state)
-      guard volume.move?.phase.isReversible == true else {
-        throw ServerError(.conflict, "volume \"\(volume.name)\" has no move that can still be cancelled")
-      }
-      return .hostVolumeChange(Self.undoing(volume, because: "it was cancelled", state))
+      guard let move = VolumeMove(id, to: target, in: state), move.phase.isReversible else { throw Self.irreversible }
+
+      var random = SystemRandomNumberGenerator()
+      var change = move.change(of: move.volumes[0], entering: .undoing, state, random: &random)
+      change.volume?.moveProblem = reason
+      change.evaluations += systemEvaluations(for: .none, state)
+      return .hostVolumeChange(change)
     }.index
   }
 
+  private static let measuringTime: Nanoseconds = .seconds(30)
+  private static let irreversible: ServerError = .init(.conflict, "the volume has no move that can still be cancelled")
   static let overtaken: ServerError = .init(.conflict, "the volume was changed by another request meanwhile: try again")
 
   /// Proposes a change of a volume, provided that its record is still the one that the change was decided on.
@@ -73,13 +119,6 @@ public struct VolumeMoveEndpoints: Subsystem {
       guard state.hostVolumes[seen.id]?.value.modifyIndex == seen.modifyIndex else { throw Self.overtaken }
       return .hostVolumeChange(try change(state))
     }
-  }
-
-  static func undoing(_ volume: DynamicHostVolume, because reason: String, _ state: StateReader) -> HostVolumeChange {
-    var change: HostVolumeChange = .init(volume, entering: .undoing)
-    change.volume?.moveProblem = reason
-    change.evaluations = systemEvaluations(for: .none, state)
-    return change
   }
 
   /// Connects the target of a move, and no other node, with its source.

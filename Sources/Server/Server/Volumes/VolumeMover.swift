@@ -1,5 +1,6 @@
 internal import Async
 internal import Codec
+internal import Explain
 internal import Log
 internal import Model
 internal import Scheduler
@@ -15,6 +16,8 @@ extension VolumeMoveEndpoints {
   private static let longestPause: Duration = .seconds(4)
   /// Deleting a large copy takes its time.
   private static let callTimeout: Duration = .seconds(90)
+  /// How long one attempt waits for the scheduler to place a standby.
+  private static let placingTime: Nanoseconds = .seconds(10)
   private static let watched: [WatchKey] = [.table(.hostVolumes), .table(.nodes)]
 
   /// One task works on each move.
@@ -29,28 +32,36 @@ extension VolumeMoveEndpoints {
         if restoredAt != reader.restoredAt { known = [] }
         restoredAt = reader.restoredAt
 
-        let moves: [(volume: Identifier, move: Identifier)] = reader.hostVolumes.compactMap { id, record in
-          record.value.move.map { (id, $0.id) }
-        }
-        for (volume, move) in moves where !known.contains(move) { group.addTask { await carryOut(move, of: volume) } }
-        known = Set(moves.map(\.move))
+        let moves = VolumeMove.all(in: reader)
+        for move in moves where !known.contains(move.id) { group.addTask { await carryOut(move.id, to: move.target) } }
+        known = Set(moves.map(\.id))
         await waitForChange(since: mark)
       }
     }
   }
 
-  /// One after the other, so that the volumes of one allocation choose the same node.
+  /// One after the other, so that each move leaves the earlier ones their capacity.
   func keepDrainingVolumes() async {
     @Sendable func wanted(_ state: StateReader) -> [DynamicHostVolume] {
       state.hostVolumes.compactMap { $1.value.move == nil && state.isDrained($1.value) ? $1.value : nil }
     }
     var backoff: Backoff = .init(first: .seconds(1), limit: .seconds(30))
+    var targets: [Identifier: [Identifier]] = [:]
 
     while !Task.isCancelled {
       let volumes: [DynamicHostVolume] = wanted(
         await reader(watching: Self.watched, deadline: now + .hours(1)) { !wanted($0).isEmpty })
       if volumes.contains(where: \.moveProblem.isEmpty) { backoff.reset() }
-      for volume in volumes { await beginForDrain(volume) }
+      targets = targets.filter { id, _ in reader.hostVolumes[id].map { reader.isDrained($0.value) } == true }
+
+      for id in volumes.map(\.id) {
+        // It may have left with an earlier volume.
+        guard let volume = wanted(reader).first(where: { $0.id == id }) else { continue }
+
+        let failed = volume.moveProblem.isEmpty ? [] : targets[id] ?? []
+        guard let move = await beginForDrain(volume, avoiding: failed) else { continue }
+        targets[id] = failed.filter { $0 != move.target } + [move.target]
+      }
 
       // Only a volume that was not among these, or whose problem a new drain has cleared, ends the pause.
       let index = reader.index
@@ -62,12 +73,15 @@ extension VolumeMoveEndpoints {
     }
   }
 
-  private func beginForDrain(_ volume: DynamicHostVolume) async {
+  private func beginForDrain(_ volume: DynamicHostVolume, avoiding nodes: [Identifier]) async -> VolumeMove? {
+    var request = VolumeMoveRequest(Identifier.random(), of: volume.id, by: .drain)
+    request.avoidedNodes = nodes
+
     do throws(ServerError) {
-      _ = try await begin(volume.id, namespace: volume.namespace, to: nil, force: false)
+      return try await begin(request)
     } catch {
       let problem: String = error.message
-      guard problem != volume.moveProblem, !Task.isCancelled else { return }
+      guard problem != volume.moveProblem, !Task.isCancelled else { return nil }
 
       logger.warn("a drain cannot move a host volume", ["volume_id": "\(volume.id)", "error": problem])
       // The next attempt records it if this one cannot.
@@ -76,73 +90,113 @@ extension VolumeMoveEndpoints {
         change.volume?.moveProblem = problem
         return change
       }
+      return nil
     }
   }
 
-  private func carryOut(_ moveID: Identifier, of id: Identifier) async {
+  private func carryOut(_ id: Identifier, to target: Identifier) async {
+    let usesStandbys = await core.dryRun.usesStandbys
     var backoff: Backoff = .init(limit: Self.longestPause, jitter: false)
     var phase: HostVolumeMove.Phase?
 
-    while !Task.isCancelled, let (volume, move, step) = Self.step(of: id, reader), move.id == moveID {
+    while !Task.isCancelled, let move = VolumeMove(id, to: target, in: reader) {
+      let volumes = move.volumes.map(\.id.description).joined(separator: ",")
       if phase != move.phase {
-        logger.info("moving a host volume", ["volume_id": "\(id)", "phase": move.phase.rawValue])
+        logger.info("moving a host volume", ["volume_id": volumes, "phase": move.phase.rawValue])
         backoff.reset()
       }
       phase = move.phase
 
       do {
-        try await take(step, of: volume)
+        try await takeStep(of: move, usesStandbys: usesStandbys)
       } catch {
         let problem: String = (error as? RPCError)?.message ?? "\(error)"
         if backoff.attempts < Self.attempts {
-          logger.warn("a step of a host volume's move failed", ["volume_id": "\(id)", "error": problem])
+          logger.warn("a step of a host volume's move failed", ["volume_id": volumes, "error": problem])
         }
 
         let isHopeless: Bool = (error as? RPCError)?.code == .invalid || backoff.attempts + 1 >= Self.attempts
-        if isHopeless, move.phase.isReversible, (try? await take(.giveUp(problem), of: volume)) != nil { continue }
+        if isHopeless, move.phase.isReversible, (try? await giveUp(id, to: target, because: problem)) != nil {
+          continue
+        }
         await backoff.wait()
       }
     }
   }
 
-  private static func step(of id: Identifier, _ state: StateReader)
-    -> (volume: DynamicHostVolume, move: HostVolumeMove, step: VolumeMoveStep)?
-  {
-    guard let volume = state.hostVolumes[id]?.value, let move = volume.move else { return nil }
-    return (volume, move, VolumeMoveStep(of: volume, move, state))
-  }
+  private func takeStep(of move: VolumeMove, usesStandbys: Bool) async throws {
+    let step = VolumeMoveStep(of: move, usesStandbys: usesStandbys, reader)
 
-  private func take(_ step: VolumeMoveStep, of volume: DynamicHostVolume) async throws {
+    @Sendable func isDue(_ state: StateReader) -> Bool {
+      let current = VolumeMove(move.id, to: move.target, in: state)
+      return current.map { VolumeMoveStep(of: $0, usesStandbys: usesStandbys, state) } == step
+    }
+    func endsWithin(_ time: Nanoseconds) async -> Bool {
+      let keys = Self.watched + [.table(.allocations), .table(.jobs)]
+      return !isDue(await reader(watching: keys, deadline: now + time) { !isDue($0) })
+    }
+
     switch step {
-    case .wait:
-      _ = await reader(watching: Self.watched + [.table(.allocations), .table(.jobs)], deadline: now + .minutes(1)) {
-        Self.step(of: volume.id, $0)?.step != .wait
-      }
+    case .wait: _ = await endsWithin(.minutes(1))
+    case .giveUp(let reason): _ = try await giveUp(move.id, to: move.target, because: reason)
+    case .enter(let phase): try await enter(phase, move, provided: isDue)
 
-    case .giveUp(let reason):
-      try await update(volume) { Self.undoing(volume, because: reason, $0) }
-
-    case .stop(let allocations):
-      try await update(volume) { state throws(ServerError) in
-        guard Self.step(of: volume.id, state)?.step == step else { throw Self.overtaken }
-
-        var random: SystemRandomNumberGenerator = .init()
-        var change: HostVolumeChange = .init(volume, entering: .switching)
-        change.replace(allocations, state, random: &random)
-        return change
+    case .confirmTarget:
+      if let refusal = try await refusal(of: move) { throw RPCError(.invalid, refusal) }
+      try await enter(.waiting, move) { _ in true }
+      guard await endsWithin(Self.placingTime) else {
+        throw RPCError(.unavailable, "the scheduler has placed no replacement on the target")
       }
 
     case .ask(let nodes, let next):
-      var last: HostVolumeOutcome = .init()
-      for node in nodes {
-        last = try await clients.call(node: node, HostVolumeMove.method, volume, timeout: Self.callTimeout)
-        if last.isUnfinished { return }
-      }
+      var paths: [Identifier: String] = [:]
 
-      try await update(volume) { [last] state in
-        var change: HostVolumeChange = .init(volume, entering: next)
-        if next == .finishing { change.volume?.hostPath = last.hostPath }
-        if next == nil { change.evaluations = systemEvaluations(for: .none, state) }
+      for node in nodes {
+        // The target copies all volumes at the same time. A finished copy would begin again if it were asked again.
+        var unfinished = move.volumes
+        while !unfinished.isEmpty {
+          guard isDue(reader), !Task.isCancelled else { return }
+
+          let volume = unfinished.removeFirst()
+          let outcome: HostVolumeOutcome = try await clients.call(
+            node: node, HostVolumeMove.method, volume, timeout: Self.callTimeout)
+          if outcome.isUnfinished { unfinished.append(volume) }
+          if node == move.target, next ?? move.phase == .finishing { paths[volume.id] = outcome.hostPath }
+        }
+      }
+      try await enter(next, move, paths: paths) { _ in true }
+    }
+  }
+
+  /// Nil if the target can still take the users.
+  private func refusal(of move: VolumeMove) async throws(ServerError) -> String? {
+    try await dryRuns.run { dryRun, _ throws(ServerError) -> String? in
+      do throws(VolumeMoveRequest.Refusal) {
+        try dryRun.confirm(move)
+        return nil
+      } catch {
+        return error.sentence(dryRun.cluster.state.reader)
+      }
+    }
+  }
+
+  /// Takes the volumes into a phase, one entry each. The first entry decides, provided that the move is still as it was seen.
+  /// - Parameter paths: where the volumes are on the target.
+  private func enter(
+    _ phase: HostVolumeMove.Phase?, _ move: VolumeMove, paths: [Identifier: String] = [:],
+    provided isDue: @escaping @Sendable (StateReader) -> Bool
+  ) async throws(ServerError) {
+    for (position, volume) in move.volumes.enumerated() {
+      try await update(volume) { state throws(ServerError) in
+        let current = VolumeMove(move.id, to: move.target, in: state)
+        let holds =
+          position == 0 ? current?.volumes == move.volumes && isDue(state) : current?.phase == phase ?? move.phase
+        guard holds else { throw Self.overtaken }
+
+        var random = SystemRandomNumberGenerator()
+        var change = move.change(of: volume, entering: phase, state, random: &random)
+        if let path = paths[volume.id] { change.volume?.hostPath = path }
+        if phase == nil { change.evaluations = systemEvaluations(for: .none, state) }
         return change
       }
     }

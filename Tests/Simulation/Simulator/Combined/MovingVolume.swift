@@ -5,8 +5,8 @@ import Replica
 import Scheduler
 import State
 
-/// Stands in for the servers' mover of dynamic host volumes, around the real `VolumeMoveTarget` and `VolumeMoveStep`.
-/// The scenario's one volume begins on node 0.
+/// Stands in for the servers' mover of dynamic host volumes, around the real `DryRun.begin`, `VolumeMoveStep` and
+/// `HandOverTrail`. The scenario's one volume begins on node 0.
 extension CombinedWorkload {
   private static let volumeID: Identifier = .init(random: 1, 1)
   private static let phaseTime: Milliseconds = 700
@@ -33,46 +33,90 @@ extension CombinedWorkload {
 
   /// Nil if the servers would refuse the move.
   func moveVolume(to node: Identifier) -> LogEntry? {
-    guard let state = leader?.server.replica.state, var volume = state.reader.hostVolumes[Self.volumeID]?.value,
-      volume.nodeID != node,
-      let target = try? VolumeMoveTarget(of: volume, state).choose(node, region: "global", wording: { _, _, _ in "" })
-    else { return nil }
+    guard var dryRun = leaderDryRun else { return nil }
+    let state = dryRun.cluster.state.reader
 
-    var move = HostVolumeMove()
-    move.id = Identifier(using: &simulator.random)
-    move.source = volume.nodeID
-    move.target = target
-    volume.move = move
-    return .hostVolumeChange(HostVolumeChange(volume, entering: .copying))
+    var request = VolumeMoveRequest(Identifier(using: &simulator.random), of: Self.volumeID, by: .command)
+    request.node = node
+    guard let move = try? dryRun.begin(request, region: "global") else { return nil }
+    return .hostVolumeChange(move.change(of: move.volumes[0], entering: .copying, state, random: &simulator.random))
+  }
+
+  private var leaderDryRun: DryRun? {
+    guard let state = leader?.server.replica.state else { return nil }
+
+    let features = ClusterFeatures(usesStandbys: true, knowsReplacements: true)
+    return DryRun(ClusterSnapshot(state, now: state.reader.time, features: features), queue: nil)
   }
 
   private func advanceVolumeMoves() {
     if isAtRest { return }
     after(Self.phaseTime) { self.advanceVolumeMoves() }
 
-    guard let stored = committed.hostVolumes[Self.volumeID]?.value, let move = stored.move else { return }
+    guard let stored = committed.hostVolumes[Self.volumeID]?.value, stored.move != nil || committed.isMissing(stored)
+    else { return }
     propose { state, _ in
       guard state.hostVolumes[stored.id]?.value == stored else { return nil }
-      return nextChange(of: stored, move, state).map(LogEntry.hostVolumeChange)
+      return (adoption(of: stored, state) ?? nextChange(of: stored, state)).map(LogEntry.hostVolumeChange)
     }
   }
 
-  private func nextChange(of volume: DynamicHostVolume, _ move: HostVolumeMove, _ state: StateReader)
-    -> HostVolumeChange?
-  {
-    switch VolumeMoveStep(of: volume, move, state) {
+  private func nextChange(of volume: DynamicHostVolume, _ state: StateReader) -> HostVolumeChange? {
+    guard let move = VolumeMove.all(in: state).first else { return nil }
+    func enter(_ phase: HostVolumeMove.Phase?) -> HostVolumeChange {
+      move.change(of: volume, entering: phase, state, random: &simulator.random)
+    }
+
+    switch VolumeMoveStep(of: move, usesStandbys: true, state) {
     case .wait: return nil
-    case .giveUp: return HostVolumeChange(volume, entering: .undoing)
-    case .stop(let users):
-      var change = HostVolumeChange(volume, entering: .switching)
-      change.replace(users, state, random: &simulator.random)
-      return change
+    case .giveUp: return enter(.undoing)
+    case .enter(let phase): return enter(phase)
+
+    case .confirmTarget:
+      var dryRun = leaderDryRun
+      return enter((try? dryRun?.confirm(move)) == nil ? .undoing : .waiting)
+
     case .ask(let nodes, let next):
-      for id in nodes {
-        guard let worker = workers.first(where: { $0.id == id }), worker.reachesServers else { return nil }
-        worker.offer(volume: id == volume.nodeID ? volume.id : nil)
+      guard nodes.allSatisfy({ worker($0)?.reachesServers == true }), let source = worker(move.source),
+        let target = worker(move.target)
+      else { return nil }
+
+      // A restored move finds that its nodes have gone on.
+      if move.phase.isReversible, !source.hasVolume { return enter(.undoing) }
+      if move.phase == .finishing, target.finishedMoves.insert(move.id).inserted {
+        target.offer(volume: volume.id)
+        source.offer(volume: nil)
+        source.volumeHandOver = HandOver(of: volume.id, to: volume.id, on: target.id)
       }
-      return HostVolumeChange(volume, entering: next)
+
+      // A node answers only when the servers know what it offers.
+      let isKnown = move.phase != .finishing || !state.isMissing(volume)
+      return isKnown ? enter(next) : nil
     }
   }
+
+  /// After a restore, records the volume on the node that its trail leads to.
+  private func adoption(of volume: DynamicHostVolume, _ state: StateReader) -> HostVolumeChange? {
+    guard state.restoredAt > 0, state.isMissing(volume), [nil, .finishing].contains(volume.move?.phase) else {
+      return nil
+    }
+    if let move = volume.move, worker(move.target)?.finishedMoves.contains(move.id) == false { return nil }
+
+    var trail = HandOverTrail(of: volume)
+    while let place = trail.next {
+      guard let worker = worker(place.node), worker.reachesServers else { return nil }
+
+      var copy = DataCopy(volume.id, worker.hasVolume ? .complete : .absent)
+      copy.nodeID = worker.id
+      copy.handOver = worker.hasVolume ? nil : worker.volumeHandOver
+      trail.add(copy)
+    }
+    guard let copy = trail.adoptableCopy(of: volume, state) else { return nil }
+
+    var change = HostVolumeChange(volume, entering: nil)
+    change.volume?.nodeID = copy.nodeID
+    return change
+  }
+
+  private func worker(_ id: Identifier) -> Worker? { workers.first { $0.id == id } }
 }

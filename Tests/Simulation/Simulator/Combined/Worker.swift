@@ -14,6 +14,9 @@ final class Worker {
   var processes: [Identifier: [String: SimulatedProcess]] = [:]
   /// The data in each allocation's directory is one token.
   var disks: [Identifier: String] = [:]
+  /// The moves that have brought the dynamic volume here, and where it was last sent.
+  var finishedMoves: Set<Identifier> = []
+  var volumeHandOver: HandOver?
   /// What the last agent had stored when it was killed.
   private var stored: [SimulatedRunner.Stored] = []
 
@@ -53,6 +56,7 @@ final class Worker {
     node.attributes[Node.gangLeaderAttribute] = "true"
     node.attributes[Node.diskOrdersAttribute] = "true"
     node.attributes[HostVolumeMove.nodeAttribute] = "true"
+    node.attributes[HostVolumeMove.standbyAttribute] = "true"
     node.attributes["plugins.host_volume.mkdir.version"] = "1"
 
     if cluster.containerNodes.contains(number) {
@@ -102,6 +106,8 @@ final class Worker {
   }
 
   func suffers(_ fault: Promises.Action) -> Bool { spoiledUntil[fault, default: 0] > world.now }
+
+  var hasVolume: Bool { registration.hostVolumes[GroupShape.movableVolumeName] != nil }
 
   /// - Parameter volume: nil withdraws the dynamic volume.
   func offer(volume: Identifier?) {

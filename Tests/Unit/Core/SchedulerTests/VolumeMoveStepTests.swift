@@ -1,152 +1,174 @@
 import Codec
 import Explain
 import Model
-import Scheduler
 import State
 import Testing
 
-@Suite final class VolumeMoveStepTests {
-  private var cluster = Cluster()
-  private var nodes: [Identifier] = []
+@testable import Scheduler
 
-  /// Four nodes, of which the first two have a volume "data" and an instance of the job "a".
-  private func start(sticky: Bool = true) throws {
-    nodes = try cluster.addNodes(4) { number, node in
-      node.attributes[HostVolumeRPC.attribute(ofPlugin: "mkdir")] = "1"
-      node.attributes[HostVolumeMove.nodeAttribute] = "true"
-      if number < 2 { node.hostVolumes["data"] = HostVolumeInfo() }
-      node.hostVolumes["data"]?.id = identifier(UInt64(number + 101)).description
-    }
+/// The phases of a move, and the replacements of its users. The job "db" has the volume "data" on node 0.
+@Suite struct VolumeMoveStepTests {
+  private let site: VolumeSite
+  private let data: Identifier
 
-    for number in 0..<2 {
-      var volume = DynamicHostVolume()
-      volume.canonicalize(updating: nil)
-      volume.id = identifier(UInt64(number + 101))
-      volume.nodeID = nodes[number]
-      volume.name = "data"
-      volume.namespace = "default"
-      volume.pluginID = "mkdir"
-      volume.hostPath = "/volumes/\(volume.id)"
-      volume.state = DynamicHostVolume.ready
-      volume.migrate = true
-      try cluster.apply(.hostVolumeChange(HostVolumeChange(volume, entering: nil)))
-    }
-
-    var request = VolumeRequest()
-    request.type = "host"
-    request.source = "data"
-    request.sticky = sticky
-    let job = makeJob("a", count: 2) {
-      $0.taskGroups[0].volumes["data"] = request
-      $0.constraints = [makeConstraint("", "distinct_hosts", "true")]
-    }
-    try cluster.run(job)
-    try cluster.settle("a", healthy: true)
-
-    // Only an allocation whose task runs counts as serving.
-    var task = TaskState()
-    task.state = .running
-    var payload = AllocationClientUpdates()
-    for allocation in cluster.running("a") {
-      var update = AllocationStatusChange()
-      update.id = allocation.id
-      update.clientStatus = .running
-      update.deploymentStatus = allocation.deploymentStatus
-      update.taskStates = ["main": task]
-      payload.updates.append(update)
-    }
-    try cluster.apply(.allocationClientUpdates(payload))
+  init() throws {
+    site = try VolumeSite(nodes: 4)
+    data = try site.create("data")
   }
 
-  private func volume(_ number: UInt64) throws -> DynamicHostVolume {
-    try #require(cluster.reader.hostVolumes[identifier(number + 101)]?.value)
+  private func copied(count: Int = 1, volumes: [String] = ["data"]) throws -> VolumeMove {
+    try site.run("db", with: volumes, count: count)
+    let move = try site.begin(data)
+    try site.enter(.waiting, move)
+    return move
   }
 
-  private func step(_ number: UInt64) throws -> VolumeMoveStep {
-    let volume = try volume(number)
-    return VolumeMoveStep(of: volume, try #require(volume.move), cluster.reader)
+  @Test(arguments: [1, 2]) func usersStopWhenPreparedAndStartWhenTheVolumeIsThere(count: Int) throws {
+    let move = try copied(count: count)
+    let standbys = site.standbys("db")
+    #expect(standbys.map(\.nodeID) == Array(repeating: move.target, count: count))
+    #expect(try site.step(move) == .wait)
+
+    try site.prepare("db")
+    #expect(try !site.cluster.evaluate("db").advances)
+    #expect(try site.step(move) == .enter(.switching))
+
+    try site.enter(.switching, move)
+    #expect(try site.step(move) == .wait)
+    try site.endStopped("db")
+    #expect(try site.step(move) == .ask([move.source, move.target], next: .finishing))
+
+    try site.enter(.finishing, move)
+    try site.cluster.evaluate("db")
+    #expect(site.live("db").filter(\.awaitsPredecessor).map(\.id) == standbys.map(\.id))
+
+    try site.list(move.volumes[0], on: move.target)
+    try site.cluster.evaluate("db")
+    #expect(site.live("db").filter { !$0.awaitsPredecessor }.map(\.id) == standbys.map(\.id))
+    #expect(Set(site.reader.hostVolumeClaims.map(\.value.value.allocID)) == Set(standbys.map(\.id)))
   }
 
-  @discardableResult
-  private func enter(_ phase: HostVolumeMove.Phase, _ number: UInt64, stopping: [Identifier] = []) throws -> Identifier
-  {
-    var volume = try volume(number)
-    var move = volume.move ?? HostVolumeMove()
-    if volume.move == nil {
-      move.source = volume.nodeID
-      move.target = try VolumeMoveTarget(of: volume, cluster.state).node(region: "global")
-    }
-    volume.move = move
+  @Test func aFailedStandbyEndsTheMoveAndStopsNothing() throws {
+    let move = try copied()
+    let old = site.live("db").map(\.id)
+    try site.report(site.standbys("db")) { $0.clientStatus = .failed }
+    try site.cluster.evaluate("db")
+    if case .giveUp = try site.step(move) {} else { Issue.record("the move goes on") }
 
-    var change = HostVolumeChange(volume, entering: phase)
-    change.replace(stopping, cluster.reader, random: &cluster.random)
-    #expect(LogEntry.hostVolumeChange(change).format == 5)
-    try cluster.apply(.hostVolumeChange(change))
-    return move.target
+    try site.enter(.undoing, move)
+    try site.enter(nil, move)
+    #expect(site.live("db").map(\.id) == old)
+
+    let second = try site.begin(data, to: site.nodes.firstIndex(of: move.target))
+    try site.enter(.waiting, second)
+    #expect(try site.step(second) == .wait && site.standbys("db").count == 1)
   }
 
-  @Test func replicasSwitchOneAtATimeAndOnlyWhenTheyHaveEnded() throws {
-    try start()
-    let users = nodes.map { cluster.reader.allocations(onNode: $0).map(\.value.id) }
-    let targets = [try enter(.waiting, 0), try enter(.waiting, 1)]
-    #expect(Set(targets) == Set(nodes[2...]))
-    #expect(try step(0) == .stop(users[0]) && step(1) == .stop(users[1]))
+  @Test(arguments: [false, true]) func aMoveThatIsUndoneLeavesItsUserOnTheSource(hasSwitched: Bool) throws {
+    let move = try copied()
+    let old = site.live("db").map(\.id)
+    if hasSwitched { try site.enter(.switching, move) }
 
-    try enter(.switching, 0, stopping: users[0])
-    #expect(try step(0) == .wait && step(1) == .wait)
-
-    try cluster.evaluate("a", .allocStop)
-    #expect(try step(0) == .wait)
-    try cluster.settle("a", healthy: true)
-    try cluster.evaluate("a", .allocStop)
-    #expect(cluster.running("a").map(\.id) == users[1])
-    #expect(try step(0) == .ask([nodes[0], targets[0]], next: .finishing) && step(1) == .wait)
+    try site.enter(.undoing, move)
+    try site.endStopped("db")
+    #expect(site.live("db").map(\.nodeID) == [move.source] && site.standbys("db").isEmpty)
+    #expect((site.live("db").map(\.id) != old) == hasSwitched)
   }
 
-  @Test func aJobThatWaitsForAMoveSaysSo() throws {
-    try start()
-    try enter(.switching, 0, stopping: cluster.reader.allocations(onNode: nodes[0]).map(\.value.id))
-    let result = try cluster.evaluate("a", .allocStop)
+  @Test func anUpdateDoesNotWaitForTheCopy() throws {
+    let job = try site.run("db", with: ["data"])
+    let move = try site.begin(data)
+    try site.enter(.copying, move)
 
+    try site.cluster.run(job.destructivelyChanged())
+    #expect(site.standbys("db").map(\.nodeID) == [move.source])
+
+    try site.prepare("db")
+    try site.cluster.evaluate("db")
+    try site.endStopped("db")
+    #expect(site.standbys("db").map(\.nodeID) == [move.target])
+    #expect((site.standbys("db") + site.live("db")).map(\.job.value.version) == [1, 1])
+  }
+
+  /// Release 0.4 has placed no standby and reserved nothing.
+  @Test(arguments: [false, true]) func aMoveOfAnEarlierReleaseGoesOnIfItsTargetStillFits(fits: Bool) throws {
+    try site.run("db", with: ["data"])
+    let move = try site.begin(data)
+    let entry = LogEntry.hostVolumeChange(HostVolumeChange(move.volumes[0], entering: .waiting))
+    try site.cluster.apply(entry.withoutOptionalFields(newerThan: 5))
+    if !fits { try site.change(node: move.target) { $0.nodeResources?.memory.memoryMB = 100 } }
+    #expect(try site.step(move) == .confirmTarget)
+
+    var dryRun = site.dryRun
+    let isConfirmed = (try? dryRun.confirm(move)) != nil
+    #expect(isConfirmed == fits)
+
+    try site.enter(.waiting, move)
+    try site.prepare("db")
+    #expect(try site.step(move) == (fits ? .enter(.switching) : .confirmTarget))
+  }
+
+  @Test func aJobThatMovesToAnOlderClientWaitsWithoutAStandby() throws {
+    for node in site.nodes { try site.change(node: node) { $0.attributes[HostVolumeMove.standbyAttribute] = nil } }
+    let move = try copied()
+    #expect(try site.step(move) == .enter(.switching))
+
+    try site.enter(.switching, move)
+    let result = try site.cluster.evaluate("db", .allocStop)
     #expect(Array(result.waitCodes.values) == [.volume])
-    #expect(result.warnings(in: cluster.reader, namesJobs: true).joined().contains("\"data\" is being moved"))
+    #expect(result.warnings(in: site.reader, namesJobs: true).joined().contains("\"data\" is being moved"))
   }
 
-  @Test func aLostTargetEndsOnlyAMoveThatHasNotSwitched() throws {
-    try start()
-    let targets = [try enter(.copying, 0), try enter(.finishing, 1)]
-    for target in targets { try cluster.setStatus(target, .down) }
+  @Test func replicasPrepareTogetherAndSwitchOneAtATime() throws {
+    let twin = try site.create("data", on: 1)
+    try site.run("db", with: ["data"], count: 2) { $0.constraints = [makeConstraint("", "distinct_hosts", "true")] }
+    let moves = [try site.begin(data), try site.begin(twin)]
+    for move in moves { try site.enter(.waiting, move) }
+    #expect(Set(site.standbys("db").map(\.nodeID)) == Set(site.nodes[2...]))
 
-    if case .giveUp = try step(0) {} else { Issue.record("the move goes on") }
-    #expect(try step(1) == .ask([targets[1], nodes[1]], next: nil))
-    #expect(try volume(0).nodeID == nodes[0] && volume(1).nodeID == targets[1])
+    try site.prepare("db")
+    #expect(try moves.map(site.step) == [.enter(.switching), .enter(.switching)])
+
+    try site.enter(.switching, moves[0])
+    try site.endStopped("db")
+    #expect(try site.step(moves[1]) == .wait)
+  }
+
+  @Test(arguments: [HostVolumeMove.Phase.finishing, .undoing])
+  func theFirstEntryDecidesForAllVolumes(phase: HostVolumeMove.Phase) throws {
+    try site.create("log")
+    let move = try copied(volumes: ["data", "log"])
+    try site.enter(.switching, move)
+    try site.cluster.setStatus(move.target, .down)
+    if case .giveUp = try site.step(move) {} else { Issue.record("the move goes on") }
+
+    try site.enter(phase, move, entries: 1)
+    #expect(try site.step(move) == .enter(phase))
+
+    try site.enter(phase, move)
+    let nodes = phase == .finishing ? [move.target, move.source] : [move.source, move.target]
+    #expect(try site.step(move) == .ask(nodes, next: nil))
+    #expect(try site.current(move).volumes.map(\.nodeID) == [nodes[0], nodes[0]])
   }
 
   @Test func aDrainIsCompleteOnlyWithoutItsMigratingVolumes() throws {
-    try start()
-    func end(_ node: Int, isPastDeadline: Bool = true) -> DrainEnd {
-      DrainEnd(of: nodes[node], isPastDeadline: isPastDeadline, cluster.reader)
+    func end(isPastDeadline: Bool = true) -> DrainEnd {
+      DrainEnd(of: site.nodes[0], isPastDeadline: isPastDeadline, site.reader)
     }
-    #expect(end(0) == .notYet && end(2) == .complete)
+    #expect(end() == .notYet)
 
-    let target = try enter(.copying, 0)
-    #expect(end(0) == .notYet)
-    #expect([nodes[0], target].flatMap(cluster.reader.data(onNode:)).map(\.role) == [.only, .spare])
+    let failed = try site.begin(data)
+    try site.enter(.undoing, failed)
+    #expect(end() == .incomplete && end(isPastDeadline: false) == .notYet)
+    try site.enter(nil, failed)
 
-    try enter(.finishing, 0)
-    #expect([nodes[0], target].flatMap(cluster.reader.data(onNode:)).map(\.role) == [.spare, .only])
-    try cluster.apply(.hostVolumeChange(HostVolumeChange(try volume(0), entering: nil)))
-    #expect(end(0) == .complete)
+    let move = try site.begin(data)
+    #expect(end() == .notYet)
+    #expect([move.source, move.target].flatMap(site.reader.data(onNode:)).map(\.role) == [.only, .spare])
 
-    try enter(.undoing, 1)
-    #expect(end(1) == .incomplete && end(1, isPastDeadline: false) == .notYet)
-  }
-
-  @Test func aJobThatCouldTakeATwinIsNotMoved() throws {
-    try start(sticky: false)
-    let target = VolumeMoveTarget(of: try volume(0), cluster.state)
-
-    let error = #expect(throws: HostVolumePlacement.Failure.self) { try target.node(region: "global") }
-    #expect(error?.message.contains("sticky = true") == true)
+    try site.enter(.finishing, move)
+    #expect([move.source, move.target].flatMap(site.reader.data(onNode:)).map(\.role) == [.spare, .only])
+    try site.enter(nil, move)
+    #expect(end() == .complete)
   }
 }

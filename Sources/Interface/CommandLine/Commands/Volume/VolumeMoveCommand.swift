@@ -4,15 +4,16 @@ internal import Model
 let volumeMove = Command(
   path: ["volume", "move"], arguments: "<volume>", summary: "Move a host volume and its allocations to another node",
   details: """
-    The data is copied while the tasks run. Then their allocations are stopped,
-    the changes are copied, and replacements start on the new node. Last, the
-    old node deletes its copy. Sockets and device nodes are not copied.
+    The data is copied and replacements are prepared while the tasks run. Then
+    their allocations are stopped, the changes are copied, and the replacements
+    start. Last, the old node deletes its copy. The other volumes of these
+    allocations move too. Sockets and device nodes are not copied.
     Only volumes of the plugin mkdir can move. A sticky ephemeral disk without
     migrate = true stays behind, and its instance starts with an empty one.
     """,
   flags: [
     .value("node", "node", "Where it goes. Default: a node on which its jobs can run."),
-    .bool("force", "Stop its allocations even if they cannot run there, are batch work, or exceed max_parallel."),
+    .bool("force", "Move it alone, even if its allocations cannot run there, are batch work, or exceed max_parallel."),
     .bool("cancel", "Give up the move in progress, and delete the unfinished copy."),
     .bool("detach", "Return when the move has begun."),
   ]
@@ -68,7 +69,7 @@ extension HostVolumeMove.Phase {
   var text: String {
     switch self {
     case .copying: "copying while its tasks run"
-    case .waiting: "waiting until its allocations may stop"
+    case .waiting: "waiting until its replacements are prepared and its allocations may stop"
     case .switching: "stopping its allocations and copying the changes"
     case .finishing: "starting on the new node and deleting the old copy"
     case .undoing: "given up, deleting the unfinished copy"
@@ -81,6 +82,10 @@ extension DynamicHostVolume {
   var moveDetails: [(key: String, value: String)] {
     var rows: [(key: String, value: String)] = migrate ? [("Migrate", "true")] : []
     if let move { rows.append(("Move", "from node \(move.source.short) to \(move.target.short): \(move.phase.text)")) }
+    if move?.phase == .waiting {
+      let command = "serai volume move -cancel \(commandTarget(id.description, in: namespace))"
+      rows.append(("To End the Wait", "`\(command)`; a move with -force does not wait"))
+    }
     if !moveProblem.isEmpty { rows.append(("Last Move Failed", moveProblem)) }
     return rows
   }
