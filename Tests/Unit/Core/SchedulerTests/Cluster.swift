@@ -9,6 +9,7 @@ import Testing
 /// A state, a clock and the scheduler, driven as the server drives them: every plan goes through `State.apply`, and after
 /// each one `InvariantCheck` looks at the outcome.
 struct Cluster {
+  var usesStandbys: Bool = false
   var state = State()
   var index: UInt64 = 10
   var now = Timestamp(nanoseconds: 1_700_000_000_000_000_000)
@@ -25,7 +26,7 @@ struct Cluster {
   /// Without reservations, as `work` runs the scheduler.
   var dryRun: DryRun {
     DryRun(
-      ClusterSnapshot(state, now: now, features: .init(usesStandbys: false, knowsReplacements: false)),
+      ClusterSnapshot(state, now: now, features: .init(usesStandbys: usesStandbys, knowsReplacements: usesStandbys)),
       queue: WaitQueue())
   }
   var waits: WaitReport { WaitReport(dryRun) }
@@ -143,7 +144,8 @@ struct Cluster {
     var waiting = WaitQueue()
     let context = waiting.context(
       for: JobKey(evaluation.namespace, evaluation.jobID),
-      in: ClusterSnapshot(state, now: now, features: .init(usesStandbys: false, knowsReplacements: false)))
+      in: ClusterSnapshot(state, now: now, features: .init(usesStandbys: usesStandbys, knowsReplacements: usesStandbys))
+    )
     let result = Scheduler.schedule(evaluation, in: context, random: &random)
     try apply(.planResult(result.plan))
     last = result

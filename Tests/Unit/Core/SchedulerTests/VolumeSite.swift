@@ -57,7 +57,9 @@ final class VolumeSite {
 
   /// Runs a service until it is healthy.
   @discardableResult
-  func run(_ name: String, with volumes: [String], count: Int = 1, memory: Int = 256, _ edit: (inout Job) -> Void = { _ in })
+  func run(
+    _ name: String, with volumes: [String], count: Int = 1, memory: Int = 256, _ edit: (inout Job) -> Void = { _ in }
+  )
     throws -> Job
   {
     let job = makeJob(name, count: count) { job in
@@ -97,7 +99,9 @@ final class VolumeSite {
   }
 
   func live(_ job: String) -> [StoredAllocation] { cluster.allocations(job).filter { !$0.isTerminal && !$0.isStandby } }
-  func standbys(_ job: String) -> [StoredAllocation] { cluster.allocations(job).filter { !$0.isTerminal && $0.isStandby } }
+  func standbys(_ job: String) -> [StoredAllocation] {
+    cluster.allocations(job).filter { !$0.isTerminal && $0.isStandby }
+  }
 
   func prepare(_ job: String) throws {
     try report(standbys(job)) {
@@ -117,7 +121,9 @@ final class VolumeSite {
   }
 
   /// Records a move, and evaluates no job.
-  func begin(_ volume: Identifier, megabytes: Int64 = 1, to node: Int? = nil, avoiding: [Identifier] = []) throws -> VolumeMove {
+  func begin(_ volume: Identifier, megabytes: Int64 = 1, to node: Int? = nil, avoiding: [Identifier] = []) throws
+    -> VolumeMove
+  {
     var request = VolumeMoveRequest(Identifier(using: &cluster.random), of: volume, by: .command)
     request.node = node.map { nodes[$0] }
     request.avoidedNodes = avoiding
@@ -131,7 +137,9 @@ final class VolumeSite {
     return move
   }
 
-  func current(_ move: VolumeMove) throws -> VolumeMove { try #require(VolumeMove(move.id, to: move.target, in: reader)) }
+  func current(_ move: VolumeMove) throws -> VolumeMove {
+    try #require(VolumeMove(move.id, to: move.target, in: reader))
+  }
 
   func step(_ move: VolumeMove) throws -> VolumeMoveStep {
     VolumeMoveStep(of: try current(move), usesStandbys: true, reader)
