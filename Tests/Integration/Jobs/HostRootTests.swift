@@ -153,6 +153,13 @@ import Testing
       #expect(try await output(agent, "overlay", script, task: root) == "data\nwritten\n")
       #expect(try await output(agent, "host", script, task: root, config: "userns = \"host\"") == "data\nwritten\n")
       #expect(try await output(agent, "files", script + "; cat ../own", task: template) == "data\nown")
+
+      // The job's files lie inside the host's directory here, and that is too large for a snapshot.
+      try await host.shell("cd /usr/local; echo key >key; chmod 600 key; truncate -s 5G large")
+      let nested = root + template
+      #expect(try await output(agent, "writer", script, task: nested, config: "userns = \"host\"") == "data\nwritten\n")
+      let read = script + "; cat key ../own"
+      #expect(try await output(agent, "reader", read, task: nested, config: "readonly_root = true") == "data\nown")
     }
   }
 

@@ -55,10 +55,8 @@ struct RootLayout {
       let path = entry.source.realPath
       var hidden = host.agentDirectories.filter { $0.lies(below: path) }
       let isConfiguration = entry.target == "/etc" || Self.configurationDirectories.contains(where: path.isWithin)
-      // The job's files are a layer too, and the kernel refuses a layer that lies inside another.
-      let hasNestedLayers = !hidden.isEmpty && entry.hasJobFiles(in: root.taskDirectory)
 
-      if copiesEverything || isConfiguration || hasNestedLayers {
+      if copiesEverything || isConfiguration {
         // A mount below /etc may be there to keep its files off the disk.
         let directories = [path] + (copiesEverything ? host.mountPoints(below: path) : [])
         needs += directories.filter(host.mounts.isChangeableDirectory).map { directory in

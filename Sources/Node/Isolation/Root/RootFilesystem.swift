@@ -272,9 +272,13 @@ extension Child {
   ) throws(SystemError) -> DetachedMount {
     do throws(SystemError) {
       if userNamespace == nil {
-        return try Self.overlay(
-          lower: object, own, upper: try place.open(beneath: "upper", [.path, .directory]),
-          work: try place.open(beneath: "work", [.path, .directory]))
+        let upper = try place.open(beneath: "upper", [.path, .directory])
+        let work = try place.open(beneath: "work", [.path, .directory])
+        do throws(SystemError) { return try Self.overlay(lower: object, own, upper: upper, work: work) } catch {
+          guard error.errno == .tooManyLinks else { throw error }
+        }
+        let separate = try separateLayer(of: object, reader: nil)
+        return try Self.overlay(lower: separate.descriptor, own, upper: upper, work: work)
       }
       do throws(SystemError) {
         return try mappedOverlay(entry, object, layer: place, reader: reader, below: own)
@@ -301,8 +305,7 @@ extension Child {
     guard try bottom.descriptor.status().uid >= firstID else {
       return try overlay(bottom: bottom.descriptor, own, top: top)
     }
-    let readable = try readOnlyOverlay(lower: bottom.descriptor, below: nil, reader: reader)
-    try stage(readable)
+    let readable = try separateLayer(of: bottom.descriptor, reader: reader)
     return try overlay(bottom: readable.descriptor, own, top: top)
   }
 
@@ -348,7 +351,13 @@ extension Child {
   func readOnlyOverlay(
     lower: borrowing FileDescriptor, below own: OpenFile?, reader: String?
   ) throws(SystemError) -> DetachedMount {
-    if let own { return try readOnlyOverlay(top: own.descriptor, bottom: lower, reader: reader) }
+    if let own {
+      do throws(SystemError) { return try readOnlyOverlay(top: own.descriptor, bottom: lower, reader: reader) } catch {
+        guard error.errno == .tooManyLinks else { throw error }
+      }
+      let separate = try separateLayer(of: lower, reader: reader)
+      return try readOnlyOverlay(top: own.descriptor, bottom: separate.descriptor, reader: reader)
+    }
 
     do throws(SystemError) {
       let empty = try FileDescriptor.open("\(resources.templates)/\(Templates.base)", [.path, .directory])
@@ -361,6 +370,14 @@ extension Child {
     let empty = try DetachedMount.create(type: "tmpfs", options: [("mode", "755")], attributes: [])
     try stage(empty)
     return try readOnlyOverlay(top: lower, bottom: empty.descriptor, reader: reader)
+  }
+
+  /// Returns a layer that shows the host's directory as the reader sees it. The kernel refuses layers that overlap with ELOOP,
+  /// as /var and the job's files in /var/lib/serai do, but it does not look through an overlay.
+  private func separateLayer(of lower: borrowing FileDescriptor, reader: String?) throws(SystemError) -> DetachedMount {
+    let layer = try readOnlyOverlay(lower: lower, below: nil, reader: reader)
+    try stage(layer)
+    return layer
   }
 
   private func readOnlyOverlay(

@@ -28,12 +28,13 @@ extension Child {
     _ entry: ChrootEntry, _ object: borrowing FileDescriptor, layer: borrowing FileDescriptor, reader: String,
     hasOwnFiles: Bool
   ) throws(SystemError) -> DetachedMount {
-    let readable = try unmappedOverlay(entry, object, reader: reader, hasOwnFiles: hasOwnFiles)
+    let own = hasOwnFiles ? unmappedOwnFiles(entry) : nil
+    let readable = try unmappedOverlay(entry, object, reader: reader, hasOwnFiles: false)
     try stage(readable)
     let upper = try layer.open(beneath: "upper", [.path, .directory])
     let work = try layer.open(beneath: "work", [.path, .directory])
     let mount = try asTaskRoot { () throws(SystemError) in
-      try Self.overlay(lower: readable.descriptor, nil, upper: upper, work: work)
+      try Self.overlay(lower: readable.descriptor, own, upper: upper, work: work)
     }
     let status = try upper.status()
     if hasID(status.uid) && hasID(status.gid) {
