@@ -42,6 +42,19 @@ import Testing
     return fixture.log(name) + fixture.log(name, "stderr")
   }
 
+  @Test func withoutAnOverlayRootStillReadsNoPrivateFile() async throws {
+    // A layer that lacks its upper directory makes the overlay fail.
+    let files = "mkdir -p host .layers/a/host/work; echo open > host/open; echo key > host/key; chmod 600 host/key"
+    try await withOwnMounts({ _ in files }) { fixture, client in
+      let spec = try fixture.task("a", "exec 2>/dev/null; cd /host; cat open key; touch new || echo read-only") {
+        $0.user = "root"
+        $0.userNamespace = UserNamespaceChecks.range
+        $0.root?.entries.append(ChrootEntry(fixture.base + "/host", "/host"))
+      }
+      #expect(try await output(fixture, client, spec) == "open\nread-only\n")
+    }
+  }
+
   @Test func mountsBelowAnEntryAreSeen() async throws {
     let mounts = """
       mkdir -p host/sub host/proc; echo hidden | tee host/file host/secret host/replaced > host/sub/covered

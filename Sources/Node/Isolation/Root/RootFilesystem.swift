@@ -416,8 +416,19 @@ extension Child {
   }
 
   private func readOnly(_ entry: ChrootEntry, _ object: borrowing FileDescriptor) throws(SystemError) -> DetachedMount {
-    // With the mounts below where ids are not mapped: those can be mapped one mount at a time only.
-    let mount = try lower(entry, object, recursive: userNamespace == nil)
+    // No overlay limits what the task reads here. With mapped ids its root would own the host root's private files.
+    let readsAsNobody = plan.steps.contains { step in
+      guard userNamespace != nil, case .chrootEntry(_, _, _, let user) = step, user != "nobody" else { return false }
+      return Account.reader(user, known: plan.directoryAccount, among: ids).name == "nobody"
+    }
+
+    let mount: DetachedMount
+    if readsAsNobody {
+      mount = try DetachedMount.clone(object, recursive: false)
+    } else {
+      // With the mounts below where ids are not mapped: those can be mapped one mount at a time only.
+      mount = try lower(entry, object, recursive: userNamespace == nil)
+    }
     try mount.set([.readOnly, .noSetuid, .noDevices], recursive: true)
     return mount
   }
