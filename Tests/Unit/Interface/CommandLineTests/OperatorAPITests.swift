@@ -35,6 +35,12 @@ import Testing
     #expect(outcome.output.hasSuffix("no such thing\n"))
   }
 
+  @Test(arguments: ["http://127.0.0.1:9/v1/jobs?prefix=a", "https://[::1]:9/.well-known/jwks.json"])
+  func aWholeURLSetsTheAddress(url: String) async throws {
+    let (outcome, _) = try await FakeAgent.run(["operator", "api", "-dryrun", url])
+    #expect(outcome.output == "GET \(url)\n")
+  }
+
   @Test func aDryRunAsksNobody() async throws {
     let (outcome, agent) = try await FakeAgent.run(
       ["operator", "api", "-dryrun", "-region", "eu", "-X", "DELETE", "job/a"])

@@ -5,7 +5,7 @@ let operatorAPI = Command(
   path: ["operator", "api"], arguments: "<path>", summary: "Send a request to the HTTP API and print the response",
   details: """
     The path may omit /v1 and may include a query. The address, token, region and
-    namespace come from the flags and the environment.
+    namespace come from the flags and the environment. A whole URL sets the address.
     """,
   flags: [
     .value("X", "method", "GET, PUT, POST or DELETE. Default: GET, or POST with a body."),
@@ -28,18 +28,26 @@ let operatorAPI = Command(
     headers.append((name, String(value.drop { $0 == " " })))
   }
   var path = try invocation.onlyArgument()
+  var settings = invocation.settings
+  if let scheme = ["http://", "https://"].first(where: path.hasPrefix) {
+    settings.address = scheme + path.dropFirst(scheme.count).prefix { $0 != "/" }
+    settings.agents = nil
+    path = String(path.dropFirst(settings.address.count))
+  }
+  let client = APIClient(settings: settings)
+
   if !path.hasPrefix("/") { path = "/" + path }
   if path != "/v1", !path.hasPrefix("/v1/"), !path.hasPrefix("/.well-known/") { path = "/v1" + path }
   let query = invocation.parsed.value("filter").map { ["filter": $0] } ?? [:]
   let terminal = invocation.terminal
   if invocation.has("dryrun") {
-    terminal.print("\(method) \(try invocation.client.url(path, query))")
+    terminal.print("\(method) \(try client.url(path, query))")
     for (name, value) in headers { terminal.print("\(name): \(value)") }
     if let body { terminal.write("\n" + String(decoding: body, as: UTF8.self) + "\n") }
     return 0
   }
   var last: UInt8?
-  let status: HTTPStatus = try invocation.client.exchange(method, path, query, headers: headers, body: body) { head in
+  let status: HTTPStatus = try client.exchange(method, path, query, headers: headers, body: body) { head in
     guard invocation.has("verbose") else { return }
     terminal.print("HTTP \(head.status)")
     for field in head.headers { terminal.print("\(field.name): \(field.value)") }
