@@ -38,10 +38,7 @@ private func search(
   for (name, request) in try SearchRights.permitted(wanted, isForAll: wanted.count > 1, request) {
     let found: [String] =
       switch name {
-      case "jobs":
-        request.namespace == "*"
-          ? state.jobs.filter { request.sees($0.0.namespace) }.map { $0.0.id }.filter { $0.hasPrefix(body.prefix) }
-          : state.jobs(inNamespace: request.namespace, prefix: body.prefix).map(\.key.id)
+      case "jobs": jobIDs(body.prefix, request, state, limit: limit + 1)
       case "evals": ids(body.prefix, state.evaluations, limit: limit + 1) { request.includes($0.value.namespace) }
       case "allocs":
         ids(body.prefix, state.allocations, limit: limit + 1) { request.includes($0.value.jobKey.namespace) }
@@ -63,6 +60,22 @@ private func search(
   response.index = state.index
   response.knownLeader = context.knowsLeader
   return try request.json(response, headers: request.indexHeaders(state.index))
+}
+
+/// Returns the first ids with a prefix, in the order of their namespaces.
+private func jobIDs(_ prefix: String, _ request: APIRequest, _ state: StateReader, limit: Int) -> [String] {
+  let namespace = request.namespace
+  let isForAll = namespace == "*"
+
+  var found: [String] = []
+  for (key, _) in state.jobs.from(isForAll ? JobKey("", "") : JobKey(namespace, prefix)) {
+    let hasPrefix = key.id.utf8.starts(with: prefix.utf8)
+
+    // The matches of one namespace follow each other.
+    guard found.count < limit, isForAll || hasPrefix && key.namespace == namespace else { break }
+    if hasPrefix, request.sees(key.namespace) { found.append(key.id) }
+  }
+  return found
 }
 
 private func ids<Value: Sendable>(

@@ -257,6 +257,20 @@ import Testing
     try await api.remove()
   }
 
+  @Test func aSearchForJobsEndsAtItsLimitAndWithItsNamespace() async throws {
+    let api = try await TestAPI()
+    #expect(try await api.ask(.put, "/v1/namespace/other", #"{"Name": "other"}"#).status == 200)
+    for number in 10..<30 { try await api.register("web-\(number)") }
+    for name in ["api", "web-30"] { try await api.register(name, namespace: "other") }
+
+    for (namespace, count, isTruncated) in [("default", 20, false), ("other", 1, false), ("*", 20, true)] {
+      let found = try await api.ask(.put, "/v1/search?namespace=\(namespace)", #"{"Prefix": "web"}"#).json
+      #expect(found["Matches"]?["jobs"]?.arrayValue?.count == count)
+      #expect(found["Truncations"]?["jobs"] == .bool(isTruncated))
+    }
+    try await api.remove()
+  }
+
   @Test func searchFindsIdsByPrefixAndNamesByPart() async throws {
     let api = try await TestAPI()
     try await api.register("web-front")
