@@ -12,7 +12,11 @@ let metricsRoutes: [Route] = [
       throw APIError(HTTPStatus(415), "Prometheus is not enabled: set telemetry { prometheus_metrics = true }")
     }
     var readings: [MetricReading] = await context.metrics(showsCallers: request.allows(.agentRead))
-    readings.removeAll { $0.labels["namespace"].map(request.sees) == false }
+    readings.removeAll { reading in
+      // Not `map(request.sees)`, which would copy the request for each series.
+      guard let namespace = reading.labels["namespace"] else { return false }
+      return !request.sees(namespace)
+    }
     guard isPrometheus else { return try request.json(MetricsSummary(readings)) }
     return .text(prometheusText(readings), headers: ["Content-Type": "text/plain; version=0.0.4"])
   }
