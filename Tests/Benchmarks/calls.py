@@ -9,11 +9,14 @@ import contextlib
 import http.client
 import json
 import statistics
+import sys
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
+from typing import NamedTuple
 
-from agents import PORT, Agent, APIError, argument_parser, busybox_job, enter_namespaces, print_table, running_agent, timed
-from nomad import Figures, blocked_job, prepared_put, send_all, settle
+from agents import PORT, Agent, APIError, argument_parser, busybox_job, enter_namespaces, figure, running_agent, timed
+from nomad import blocked_job, prepared_put, send_all, settle
 
 SCRAPE: str = "/v1/metrics?format=prometheus"
 PATHS: list[str] = [
@@ -92,9 +95,35 @@ def calls(agent: Agent) -> Iterator[tuple[str, Callable[[], bytes]]]:
             yield pattern, ask
 
 
-def measure(program: Path, options: argparse.Namespace) -> Figures:
-    """The median times of all calls on a new agent."""
-    figures: Figures = {}
+class Cost(NamedTuple):
+    """The medians of one call, in milliseconds."""
+
+    at_rest: float
+    after_write: float
+    cpu_at_rest: float
+
+
+def cost(agent: Agent, ask: Callable[[], bytes], repeats: int) -> Cost:
+    """Repeats one call while nothing changes, and then with a write before each."""
+    at_rest, cpu, after_write = [], [], []
+    for _ in range(repeats):
+        before = agent.cpu_seconds()
+        at_rest.append(timed(ask))
+        # The kernel books the time of a thread on another processor only when that thread sleeps, or at the next tick.
+        time.sleep(0.002)
+        cpu.append(agent.cpu_seconds() - before)
+
+    for _ in range(repeats):
+        # A changed job outdates every status. This one gets no evaluation, which would run beside the call.
+        agent.register(blocked_job("written") | {"ParameterizedJob": {}, "Meta": {"time": str(time.time_ns())}})
+        after_write.append(timed(ask))
+
+    return Cost(*(statistics.median(seconds) * 1000 for seconds in (at_rest, after_write, cpu)))
+
+
+def measure(program: Path, options: argparse.Namespace) -> dict[str, Cost]:
+    """The costs of all calls on a new agent."""
+    costs = {}
     with running_agent(program, TELEMETRY) as agent:
         start_service(agent)
         add_blocked_jobs(agent, options.jobs)
@@ -104,15 +133,26 @@ def measure(program: Path, options: argparse.Namespace) -> Figures:
             if path == SCRAPE:
                 # Nomad collects these series on a timer.
                 agent.require("the jobs have series", lambda ask=ask: ask().count(b"job_summary_queued{") >= options.jobs, interval=1)
-                figures["size of a scrape, MB"] = len(ask()) / 1e6
-            figures[f"`{path}`, ms p50"] = statistics.median(timed(ask) for _ in range(options.repeats)) * 1000
+                print(f"{program.name}: a scrape has {len(ask()) / 1e6:.1f} MB", file=sys.stderr)
+            costs[path] = cost(agent, ask, options.repeats)
+    return costs
 
-            times: list[float] = []
-            for number in range(options.repeats):
-                agent.call("PUT", "/v1/var/written", {"Items": {path: str(number)}})
-                times.append(timed(ask))
-            figures[f"`{path}` after a write, ms p50"] = statistics.median(times) * 1000
-    return figures
+
+def print_costs(serai: dict[str, Cost], nomad: dict[str, Cost]) -> None:
+    """Prints a Markdown table of Serai's figures, each with the ratio of Nomad's to it, and names those below 1."""
+    print("| call | at rest, ms | ratio | after a write, ms | ratio | CPU at rest, ms | ratio |\n|---|---|---|---|---|---|---|")
+    behind = []
+    for path, ours in serai.items():
+        cells = [f"`{path}`"]
+        for name, value in ours._asdict().items():
+            ratio = getattr(nomad[path], name) / value if nomad else None
+            cells += [figure(value), f"{figure(ratio)} ×" if ratio else ""]
+            if ratio and ratio < 1:
+                behind.append(f"{path}: {name}")
+        print("|", " | ".join(cells), "|")
+
+    if behind:
+        print("\nBehind Nomad:", *behind, sep="\n- ")
 
 
 def add_options(parser: argparse.ArgumentParser) -> None:
@@ -130,9 +170,7 @@ def main() -> None:
 
     serai = measure(options.programs / "serai", options)
     nomad = measure(options.nomad, options) if options.nomad else {}
-    print_table(serai, nomad)
-    if behind := [what for what, theirs in nomad.items() if serai[what] > theirs]:
-        print("\nBehind Nomad:", *behind, sep="\n- ")
+    print_costs(serai, nomad)
 
 
 if __name__ == "__main__":
