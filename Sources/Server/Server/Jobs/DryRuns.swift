@@ -149,7 +149,16 @@ private func planResponse(
   var response = JobPlanResponse()
   response.jobModifyIndex = current?.spec.value.jobModifyIndex ?? 0
   response.index = dryRun.cluster.state.reader.index
-  if !job.launchesChildren {
+  if job.launchesChildren {
+    // The job itself places nothing, but the plan is the last chance to say that no launch would fit.
+    var launch = job
+    launch.id += "/planned"
+    launch.periodic = nil
+    launch.parameterizedJob = nil
+
+    // A limit that refuses one more job now says nothing about the time of the launch.
+    response.failedTGAllocs = (try? dryRun.plan(launch, shouldStop: shouldStop))?.evaluation.failedTGAllocs ?? [:]
+  } else {
     do throws(StateError) {
       let result: SchedulingResult = try dryRun.plan(job, shouldStop: shouldStop)
       response.annotations = result.annotations
