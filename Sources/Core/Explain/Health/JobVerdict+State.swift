@@ -224,7 +224,10 @@ private struct JobJudge {
 
     let starting = unavailable.filter { $0.outcome == .pending }
     if starting.count >= lacking { return starting.first }
-    if let ended = unavailable.first(where: { $0.outcome != .pending }) { return ended }
+    if let ended = unavailable.first(where: { $0.outcome != .pending }) {
+      // The health knows more than the instance, such as the variable whose change has broken it.
+      return [.degraded, .failing].contains(health.status) ? verdict(ended.outcome) : ended
+    }
 
     // Some instances have no allocation. Another attempt is normal for batch work, but its attempts may have no limit.
     let age = now - Timestamp(nanoseconds: job.submitTime ?? 0)

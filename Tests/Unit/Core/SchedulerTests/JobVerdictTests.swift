@@ -38,6 +38,19 @@ import Testing
     #expect(outcome(web) == .failed)
   }
 
+  @Test func aFailureHasTheCauseThatTheHealthGives() throws {
+    let job = ServingCluster.job("a") { job in
+      job.taskGroups.append(job.taskGroups[0])
+      job.taskGroups[1].name = "other"
+    }
+    var web = try deployed(job, nodes: 2)
+    try web.report(web.live[0], passes: false)
+
+    let stored = try #require(web.cluster.reader.job(Self.key))
+    let health = JobHealth(of: stored, in: web.cluster.reader, waits: WaitReport(web.dryRun))
+    #expect(health.reason.hasPrefix("group ") && JobVerdict(ofJob: Self.key, web.dryRun).reason == health.reason)
+  }
+
   @Test(arguments: [true, false]) func aPortThatIsBeingReleasedIsWaitedFor(purges: Bool) throws {
     let job = ServingCluster.job("a", count: 1) { job in
       var network = NetworkResource()
