@@ -30,6 +30,12 @@ import Testing
         let outcome = try await user.run(command)
         #expect(outcome.code == 1 && outcome.errors.contains("could not start"), "\(outcome)")
       }
+
+      // The failed deployment of a new version does not fail the command that repairs the job.
+      try scratch.write("web.hcl", job.replacing("delay = \"30m\"", with: "\nattempts = 0\nunlimited = false\n"))
+      #expect(try await user.run(run).code == 1)
+      try Files.replace(program, with: Array("#!/bin/sh\nexec sleep 600\n".utf8), permissions: 0o755)
+      try await agent.succeeds("job", "eval", "-force-reschedule", "web")
     }
   }
 }

@@ -9,8 +9,11 @@ struct Monitor {
   /// Whether the command asks for the job to run, as `job run` does and `alloc stop` does not. Then finding nothing to do is
   /// a success only if the job works.
   private let wantsWorkingJob: Bool
+  /// Whether the command only replaces allocations. A deployment that has failed before is then not its failure.
+  private let isRepair: Bool
 
-  init(_ invocation: Invocation, wantsWorkingJob: Bool = false) {
+  init(_ invocation: Invocation, wantsWorkingJob: Bool = false, isRepair: Bool = false) {
+    self.isRepair = isRepair
     self.invocation = invocation
     self.wantsWorkingJob = wantsWorkingJob
     client = invocation.client
@@ -72,6 +75,11 @@ struct Monitor {
     }
     if !evaluation.nextEval.isNone, evaluation.wait == .zero { return try self.evaluation(evaluation.nextEval) }
     if invocation.has("detach") { return JobExitStatus.succeeded }
+
+    if isRepair, hasChangedAllocations, !deploymentID.isNone {
+      let earlier: Deployment = try client.get("/v1/deployment/\(deploymentID)")
+      if !earlier.isActive, earlier.createIndex < evaluation.createIndex { return JobExitStatus.succeeded }
+    }
 
     // Without new work, the deployment may have ended long ago, and says nothing about the job as it is now.
     let isIdle = wantsWorkingJob && !hasChangedAllocations && evaluation.blockedEval.isNone

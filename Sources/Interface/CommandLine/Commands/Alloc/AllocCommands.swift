@@ -490,7 +490,7 @@ let allocStop = Command(
     invocation.terminal.print("\(response.evalID)")
     return 0
   }
-  return try Monitor(invocation).evaluation(response.evalID)
+  return try Monitor(invocation, isRepair: true).evaluation(response.evalID)
 }
 
 let allocRestart = Command(

@@ -429,7 +429,7 @@ let jobEval = Command(
     invocation.terminal.print("Created eval ID: \"\(invocation.shown(response.evalID))\"")
     return 0
   }
-  return try Monitor(invocation).evaluation(response.evalID)
+  return try Monitor(invocation, isRepair: true).evaluation(response.evalID)
 }
 
 /// Asks on the terminal; anything but "y" or "yes" is a no.
