@@ -194,6 +194,51 @@ import Testing
     }
   }
 
+  @Test func aBackupOrAMigrationStopsNoWriterWhoseSuccessorDoesNotFit() async throws {
+    try await withSite { agent, site in
+      try agent.scratch.write("site/data.hcl", "type = \"host\"\nname = \"data\"\nplugin_id = \"mkdir\"")
+      let volume = "volume \"data\" {\n type = \"host\"\n source = \"data\"\n}"
+      try agent.scratch.write("site/db.hcl", Self.service("old", group: volume))
+      try await agent.succeeds("apply", site)
+
+      try agent.scratch.write("site/db.hcl", Self.service("new", group: Self.nowhere + volume))
+      for (name, launch) in [("backup", "parameterized {}\n"), ("convert", "")] {
+        let job = shellJob(name, type: "batch", script: "true", group: volume)
+        try agent.scratch.write("site/\(name).hcl", job.replacing("group ", with: launch + "group "))
+
+        let applied = try await agent.serai("apply", "-prune", site)
+        #expect(applied.code == 2 && applied.errors.contains("\"old\" is not pruned"), "\(applied)")
+      }
+    }
+  }
+
+  @Test func aPlanSaysThatNoLaunchWouldFit() async throws {
+    try await withSite { agent, site in
+      for group in ["", Self.nowhere] {
+        let job = shellJob("backup", type: "batch", script: "true", group: group)
+        try agent.scratch.write("site/job.hcl", job.replacing("group ", with: "periodic { cron = \"@daily\" }\ngroup "))
+
+        let planned = try await agent.serai("apply", "-dry-run", site)
+        #expect(planned.code == 1 && planned.output.contains("Failed to place") != group.isEmpty, "\(planned)")
+      }
+    }
+  }
+
+  @Test func anUpdateThatCouldNotBePreparedIsTriedAgain() async throws {
+    try await withSite { agent, site in
+      let program = agent.scratch.folder + "/program"
+      let job = shellJob("web", script: "exec sleep 600", driver: "raw_exec", group: Self.quick)
+      try agent.scratch.write("site/web.hcl", job)
+      try await agent.succeeds("apply", site)
+
+      try agent.scratch.write("site/web.hcl", job.replacing("/bin/sh", with: program))
+      #expect(try await agent.serai("apply", site).code == 1)
+
+      try Files.replace(program, with: Array("#!/bin/sh\nexec sleep 600\n".utf8), permissions: 0o755)
+      #expect(try await agent.succeeds("apply", site).contains("is tried again"))
+    }
+  }
+
   @Test func aVolumeIsReleasedBeforeItsNextWriterStarts() async throws {
     try await withSite { agent, site in
       try agent.scratch.write("site/data.hcl", "type = \"host\"\nname = \"data\"\nplugin_id = \"mkdir\"")

@@ -187,21 +187,31 @@ struct ApplyRun {
     }
   }
 
-  /// Stops the jobs whose volumes a job takes over, and waits until their tasks have ended.
-  private mutating func releaseVolumes(for planned: PlannedJob) throws {
-    let current = planned.isNew ? nil : planned.current
-    let isWriter: (Succession) -> Bool = { $0.takesOverVolume(after: current) }
-    guard let writer = predecessors(of: planned, where: isWriter).first else { return }
+  private func earlierWriters(of planned: PlannedJob) -> [AppliedJobs.Leftover] {
+    predecessors(of: planned) { $0.takesOverVolume(after: planned.isNew ? nil : planned.current) }
+  }
 
-    // The old job is stopped only for a successor that can then start at once.
-    try awaitPrerequisites(of: planned)
-    let obstacles = try planned.obstacles(without: predecessors(of: planned) { _ in true }.map(\.key))
-    guard obstacles.isEmpty else {
-      let refusal = "Job \"\(planned.job.id)\" is not registered: it takes over a volume of job \"\(writer.key.id)\"."
+  /// Several jobs may take over from one writer, such as a migration and a database. The first must not stop it in vain.
+  private func requirePlacesForSuccessors(of writer: JobIdentity) throws {
+    for successor in plan.jobs where earlierWriters(of: successor).contains(where: { $0.key == writer }) {
+      let pruned = predecessors(of: successor) { _ in true }.map(\.key)
+      let obstacles = try successor.obstacles(without: pruned, ignoringDependency: true)
+      if obstacles.isEmpty { continue }
+
+      let refusal = "Job \"\(successor.job.id)\" is not registered: it takes over a volume of job \"\(writer.id)\"."
       throw CommandFailure(Printed(list: [refusal] + obstacles), status: JobExitStatus.blocked)
     }
+  }
 
-    for leftover in predecessors(of: planned, where: isWriter) {
+  /// Stops the jobs whose volumes a job takes over, and waits until their tasks have ended.
+  private mutating func releaseVolumes(for planned: PlannedJob) throws {
+    guard !earlierWriters(of: planned).isEmpty else { return }
+
+    // An old job is stopped only for a successor that can then start at once.
+    try awaitPrerequisites(of: planned)
+    for writer in earlierWriters(of: planned) { try requirePlacesForSuccessors(of: writer.key) }
+
+    for leftover in earlierWriters(of: planned) {
       try pruneEarly(leftover, for: planned, needing: "a volume")
 
       let deadline = Clock.monotonicNanoseconds + Self.longestStop.count

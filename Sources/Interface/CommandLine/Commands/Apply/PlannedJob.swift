@@ -89,9 +89,11 @@ struct PlannedJob {
   }
 
   /// What would keep the job from being placed even if these jobs had ended, as lines of text. Empty if it would fit.
-  func obstacles(without others: [JobIdentity]) throws -> [String] {
+  /// - Parameter ignoringDependency: a job that is held back is not placed, and so would seem to fit.
+  func obstacles(without others: [JobIdentity], ignoringDependency: Bool = false) throws -> [String] {
     var request = JobPlanRequest()
     request.job = job
+    if ignoringDependency { request.job?.dependency = nil }
     let query = ["without": others.map { "\($0.namespace)/\($0.id)" }.joined(separator: " ")]
 
     let forecast: JobPlanResponse = try invocation.client.put(

@@ -14,6 +14,9 @@ struct Succession {
   func takesOverVolume(after current: Job?) -> Bool {
     guard old.identity.namespace == new.identity.namespace else { return false }
 
+    // Registering a periodic or parameterized job, such as a backup, starts no writer.
+    guard !new.launchesChildren else { return false }
+
     let written = current?.taskGroups.flatMap(\.writtenVolumes) ?? []
     return pairs.flatMap { $0.new.writtenVolumes(sharedWith: $0.old) }.contains {
       !written.contains(where: $0.hasSameSource)
