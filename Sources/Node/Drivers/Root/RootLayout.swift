@@ -55,10 +55,8 @@ struct RootLayout {
       let path = entry.source.realPath
       var hidden = host.agentDirectories.filter { $0.lies(below: path) }
       let isConfiguration = entry.target == "/etc" || Self.configurationDirectories.contains(where: path.isWithin)
-      // The job's files are a layer too, and the kernel refuses a layer that lies inside another.
-      let hasNestedLayers = !hidden.isEmpty && entry.hasJobFiles(in: root.taskDirectory)
 
-      if copiesEverything || isConfiguration || hasNestedLayers {
+      if copiesEverything || isConfiguration {
         // A mount below /etc may be there to keep its files off the disk.
         let directories = [path] + (copiesEverything ? host.mountPoints(below: path) : [])
         needs += directories.filter(host.mounts.isChangeableDirectory).map { directory in
@@ -89,6 +87,10 @@ struct RootLayout {
     // A mount needs a mount point, and on a bind it would vanish when the host replaces that.
     if sandbox.mounts.contains(where: { $0.target.lies(below: entry.target) }) { return false }
     if sandbox.cannotWrite(in: entry) { return true }
+
+    // A bind would hide what the task wrote before a restart. At a first start the layer does not exist.
+    let written = try? FileDescriptor.open(root.upperLayer(at: entry.target), [.readOnly, .directory]).entries(limit: 1)
+    if written?.isEmpty == false { return false }
 
     let holdsOtherEntry = root.entries.contains { $0.target.lies(below: entry.target) }
     return user.isFixed && !holdsOtherEntry && !survey.mayWrite(reader, in: path)

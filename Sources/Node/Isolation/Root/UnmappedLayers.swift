@@ -15,8 +15,7 @@ extension Child {
     _ entry: ChrootEntry, _ object: borrowing FileDescriptor, reader: String?, hasOwnFiles: Bool
   ) throws(SystemError) -> DetachedMount {
     let own = hasOwnFiles ? unmappedOwnFiles(entry) : nil
-    let base = if let own { own } else { try emptyLayer() }
-    let mount = try readOnlyOverlay(base: base, lower: object, reader: reader)
+    let mount = try readOnlyOverlay(lower: object, below: own, reader: reader)
     let what =
       "\(entry.source): this kernel refuses idmapped overlay layers (Linux 5.19 has them); its files belong to "
       + "\"nobody\" in the task"
@@ -29,21 +28,18 @@ extension Child {
     _ entry: ChrootEntry, _ object: borrowing FileDescriptor, layer: borrowing FileDescriptor, reader: String,
     hasOwnFiles: Bool
   ) throws(SystemError) -> DetachedMount {
-    let readable = try unmappedOverlay(entry, object, reader: reader, hasOwnFiles: hasOwnFiles)
+    let own = hasOwnFiles ? unmappedOwnFiles(entry) : nil
+    let readable = try unmappedOverlay(entry, object, reader: reader, hasOwnFiles: false)
     try stage(readable)
     let upper = try layer.open(beneath: "upper", [.path, .directory])
     let work = try layer.open(beneath: "work", [.path, .directory])
     let mount = try asTaskRoot { () throws(SystemError) in
-      try Self.overlay(lower: readable.descriptor, nil, upper: upper, work: work)
+      try Self.overlay(lower: readable.descriptor, own, upper: upper, work: work)
     }
     let status = try upper.status()
     if hasID(status.uid) && hasID(status.gid) {
       try mount.descriptor.setOwner(uid: hostID(status.uid), gid: hostID(status.gid))
     }
     return mount
-  }
-
-  private func emptyLayer() throws(SystemError) -> OpenFile {
-    OpenFile(try FileDescriptor.open("\(resources.templates)/\(Templates.base)", [.path, .directory]))
   }
 }

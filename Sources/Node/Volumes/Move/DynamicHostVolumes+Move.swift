@@ -15,6 +15,11 @@ extension DynamicHostVolumes {
   /// After so long the leader is told that the copy is unfinished, and asks again unless the move was cancelled.
   private static let answerTime: Duration = .seconds(2)
 
+  /// The volumes that are being copied to this node.
+  package var incoming: [DynamicHostVolume] {
+    volumes.values.filter { [.partial, .whole].contains(MovingCopy(rawValue: $0.state)) }
+  }
+
   /// Answers `HostVolumeMove.method`.
   /// - Parameter isInUse: whether a task on this node may still have the volume.
   package func takeMoveStep(_ wanted: DynamicHostVolume, servers: ServerLink, isInUse: @Sendable () async -> Bool)
@@ -78,7 +83,8 @@ extension DynamicHostVolumes {
     senderMemories[volume.id] = memory
 
     try await TreeSender.send(over: stream, isLive: !request.isFinal, memory: memory) { [locks] in
-      try locks.requireUnlocked(volume.name)
+      // The job is down during the last pass, so that pass does not wait for the download of an export.
+      if !request.isFinal || locks.delaysStarts(volume.name) { try locks.requireUnlocked(volume.name) }
       return FileTree(volume: try .open(volume.hostPath, .directory))
     }
   }
@@ -114,7 +120,10 @@ extension DynamicHostVolumes {
     if volumes[wanted.id] == nil, let path = await existingPath(of: wanted) {
       throw ClientError(.invalid, "it has \(path) already: remove that if it is an old copy")
     }
-    if volumes[wanted.id] == nil { try await store(wanted, as: .partial) }
+    if volumes[wanted.id] == nil {
+      try await requireSpace(for: wanted)
+      try await store(wanted, as: .partial)
+    }
 
     var volume: DynamicHostVolume = wanted
     volume.hostPath = try await mount(wanted)
@@ -124,7 +133,19 @@ extension DynamicHostVolumes {
     return volume.hostPath
   }
 
+  /// The offer that the servers went by can be some seconds old, and a full disk would crash the tasks that are here.
+  private func requireSpace(for volume: DynamicHostVolume) async throws(ClientError) {
+    let needed = volume.move?.sizeMB ?? 0
+    guard let space = await pool.run({ [directory] in DiskSpace.unclaimed(at: directory) }) else { return }
+
+    let free = Int(clamping: space.bytes >> 20)
+    guard needed > free else { return }
+    throw ClientError(.invalid, "volume \"\(volume.name)\" needs \(needed) MiB of disk space, and \(free) are free")
+  }
+
   private func deleteCopy(_ volume: DynamicHostVolume, after move: HostVolumeMove) async throws(ClientError) {
+    // An export that began before the switch may still read this copy.
+    try locks.requireUnlocked(volume.name)
     await copies.removeValue(forKey: volume.id)?.stop()
 
     if await existingPath(of: volume) != nil {

@@ -14,19 +14,12 @@ struct Succession {
   func takesOverVolume(after current: Job?) -> Bool {
     guard old.identity.namespace == new.identity.namespace else { return false }
 
+    // Registering a periodic or parameterized job, such as a backup, starts no writer.
+    guard !new.launchesChildren else { return false }
+
     let written = current?.taskGroups.flatMap(\.writtenVolumes) ?? []
     return pairs.flatMap { $0.new.writtenVolumes(sharedWith: $0.old) }.contains {
       !written.contains(where: $0.hasSameSource)
-    }
-  }
-
-  /// Whether the scheduler itself never lets both jobs write to one volume.
-  var areWritersKeptApart: Bool {
-    pairs.allSatisfy { pair in
-      pair.old.sharesPort(with: pair.new)
-        || pair.new.writtenVolumes(sharedWith: pair.old).allSatisfy {
-          $0.isCSI || $0.accessMode.hasSuffix("single-writer")
-        }
     }
   }
 
@@ -36,15 +29,6 @@ struct Succession {
 }
 
 extension TaskGroup {
-  fileprivate func sharesPort(with other: TaskGroup) -> Bool {
-    !staticPortNumbers.isDisjoint(with: other.staticPortNumbers)
-  }
-
-  private var staticPortNumbers: Set<Int> {
-    let all = networks + tasks.flatMap { $0.resources?.networks ?? [] }
-    return Set(all.flatMap(\.reservedPorts).map(\.value))
-  }
-
   /// Without the volumes that it expects to share with other writers.
   fileprivate var writtenVolumes: [VolumeRequest] {
     count == 0 ? [] : volumes.values.filter { !$0.readOnly && !$0.accessMode.hasSuffix("multi-writer") }
