@@ -14,6 +14,10 @@ extension DynamicHostVolume {
     let asCommandTarget = commandTarget(id.description, in: namespace)
     var sentences = [cause(on: own, reader)]
 
+    for copy in copies.dropFirst() where copy.condition == .unknown {
+      sentences.append("Node \"\(copy.nodeName)\" may have the data, but does not answer: bring it back")
+    }
+
     for copy in copies where copy.isWhole {
       let age = copy.condition == .withdrawn ? "the copy from before a move" : "a copy"
       sentences.append(

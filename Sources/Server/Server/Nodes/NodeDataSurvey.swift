@@ -12,6 +12,13 @@ extension ConnectedClients {
     let recorded = Set(items.map(\.id))
     items += copies.filter { $0.isWhole && !recorded.contains($0.id) }.compactMap(Self.unrecorded)
 
+    // A restore can make the servers forget a move, whose target then keeps what has arrived.
+    for copy in copies where copy.condition == .partial && copy.volume != nil && !recorded.contains(copy.id) {
+      guard var item = Self.unrecorded(copy) else { continue }
+      item.role = .spare
+      items.append(item)
+    }
+
     let copiesByID = Dictionary(copies.map { ($0.id, $0) }) { first, _ in first }
     for index in items.indices {
       guard let copy = copiesByID[items[index].id] else { continue }
