@@ -9,8 +9,11 @@ struct Monitor {
   /// Whether the command asks for the job to run, as `job run` does and `alloc stop` does not. Then finding nothing to do is
   /// a success only if the job works.
   private let wantsWorkingJob: Bool
+  /// Whether the command only replaces allocations. A deployment that has failed before is then not its failure.
+  private let isRepair: Bool
 
-  init(_ invocation: Invocation, wantsWorkingJob: Bool = false) {
+  init(_ invocation: Invocation, wantsWorkingJob: Bool = false, isRepair: Bool = false) {
+    self.isRepair = isRepair
     self.invocation = invocation
     self.wantsWorkingJob = wantsWorkingJob
     client = invocation.client
@@ -42,8 +45,8 @@ struct Monitor {
       return JobExitStatus.failed
     }
 
-    let watch = VerdictWatch(
-      JobIdentity(evaluation.namespace, evaluation.jobID), since: evaluation.createIndex, invocation)
+    let job = JobIdentity(evaluation.namespace, evaluation.jobID)
+    let watch = VerdictWatch(job, since: evaluation.createIndex, invocation)
     var deploymentID = evaluation.deploymentID
 
     // That no node is feasible is no failed placement for a system job, so only the verdict tells.
@@ -53,7 +56,10 @@ struct Monitor {
       let verdict = try watch.wait(while: \.isAboutPlacement)
       if verdict.map({ $0.outcome == .blocked && $0.isAboutPlacement }) ?? hasFailures {
         if hasFailures { printFailedPlacements(of: evaluation) } else if let verdict { watch.report(verdict) }
-        return JobExitStatus.blocked
+
+        // Scripts for Nomad register system jobs before their nodes exist.
+        let awaitsNodes = try type == .system && !hasFailures && client.health(of: job)?.wanted == 0
+        return awaitsNodes ? JobExitStatus.succeeded : JobExitStatus.blocked
       }
 
       if deploymentID.isNone { deploymentID = verdict?.deploymentID ?? Identifier.none }
@@ -69,6 +75,11 @@ struct Monitor {
     }
     if !evaluation.nextEval.isNone, evaluation.wait == .zero { return try self.evaluation(evaluation.nextEval) }
     if invocation.has("detach") { return JobExitStatus.succeeded }
+
+    if isRepair, hasChangedAllocations, !deploymentID.isNone {
+      let earlier: Deployment = try client.get("/v1/deployment/\(deploymentID)")
+      if !earlier.isActive, earlier.createIndex < evaluation.createIndex { return JobExitStatus.succeeded }
+    }
 
     // Without new work, the deployment may have ended long ago, and says nothing about the job as it is now.
     let isIdle = wantsWorkingJob && !hasChangedAllocations && evaluation.blockedEval.isNone

@@ -35,10 +35,13 @@ public struct DryRuns: Subsystem {
   }
 
   /// What registering the job would do.
-  /// - Parameter mayRead: whether the caller may see the jobs of a namespace.
-  public func plan(_ request: JobPlanRequest, namespace: String, mayRead: (String) -> Bool = { _ in false })
-    async throws(ServerError) -> JobPlanResponse
-  {
+  /// - Parameters:
+  ///   - absent: jobs that count as stopped and ended.
+  ///   - mayRead: whether the caller may see the jobs of a namespace.
+  public func plan(
+    _ request: JobPlanRequest, namespace: String, without absent: [JobKey] = [],
+    mayRead: (String) -> Bool = { _ in false }
+  ) async throws(ServerError) -> JobPlanResponse {
     var (job, warnings) = try admission.admitted(request.job, namespace: namespace)
     try admission.rehearse(&job)
     let refresh: ImageRefresh =
@@ -48,7 +51,14 @@ public struct DryRuns: Subsystem {
     if job.stop == false { job.stop = nil }
     let namesJobs: Bool = mayRead(job.key.namespace)
     var response: JobPlanResponse = try await run { [job] dryRun, cancellation throws(ServerError) in
-      try planResponse(for: job, &dryRun, withDiff: request.diff, namesJobs: namesJobs) { cancellation.isCancelled }
+      for key in absent where !cancellation.isCancelled {
+        do { try dryRun.leaveOut(key) } catch {
+          throw ServerError(.invalid, "job \"\(key.id)\" cannot be left out: \(error)")
+        }
+      }
+      return try planResponse(for: job, &dryRun, withDiff: request.diff, namesJobs: namesJobs) {
+        cancellation.isCancelled
+      }
     }
     let unread: String = response.hideWork(otherThan: job.key, unless: mayRead)
     let deferrals: [String] = job.preparationWarnings(for: response.annotations)
@@ -84,7 +94,7 @@ public struct DryRuns: Subsystem {
       return DeploymentFailures.report(deployment, state: state, waits: nil, withLogs: withLogs)
     }
     return try await run { dryRun, _ in
-      DeploymentFailures.report(deployment, state: state, waits: WaitReport(dryRun), withLogs: withLogs)
+      DeploymentFailures.report(deployment, state: state, waits: waits(in: dryRun), withLogs: withLogs)
     }
   }
 
@@ -117,7 +127,7 @@ public struct DryRuns: Subsystem {
   ) async throws(ServerError)
     -> Value
   {
-    try await run { dryRun, _ in read(QueueReport(WaitReport(dryRun), continuing: mark)) }
+    try await run { dryRun, _ in read(QueueReport(waits(in: dryRun), continuing: mark)) }
   }
 
   /// What keeps a job's groups from being placed: for each that isn't fully placed what holds it back, and the smallest sets
@@ -125,7 +135,7 @@ public struct DryRuns: Subsystem {
   /// - Parameter showsNodes: whether the caller may read the attributes of nodes.
   public func explainPlacement(of key: JobKey, showsNodes: Bool = false) async throws(ServerError) -> JobWhyResponse {
     let response: JobWhyResponse? = try await run { dryRun, cancellation in
-      PlacementExplanation.explain(key, WaitReport(dryRun), showsNodes: showsNodes) { cancellation.isCancelled }
+      PlacementExplanation.explain(key, waits(in: dryRun), showsNodes: showsNodes) { cancellation.isCancelled }
     }
     guard let response else { throw ServerError(.notFound, "job \"\(key.id)\" not found") }
     return response
@@ -139,7 +149,16 @@ private func planResponse(
   var response = JobPlanResponse()
   response.jobModifyIndex = current?.spec.value.jobModifyIndex ?? 0
   response.index = dryRun.cluster.state.reader.index
-  if !job.launchesChildren {
+  if job.launchesChildren {
+    // The job itself places nothing, but the plan is the last chance to say that no launch would fit.
+    var launch = job
+    launch.id += "/planned"
+    launch.periodic = nil
+    launch.parameterizedJob = nil
+
+    // A limit that refuses one more job now says nothing about the time of the launch.
+    response.failedTGAllocs = (try? dryRun.plan(launch, shouldStop: shouldStop))?.evaluation.failedTGAllocs ?? [:]
+  } else {
     do throws(StateError) {
       let result: SchedulingResult = try dryRun.plan(job, shouldStop: shouldStop)
       response.annotations = result.annotations
