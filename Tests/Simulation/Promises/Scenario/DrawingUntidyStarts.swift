@@ -30,7 +30,8 @@ extension ScenarioGenerator {
 
   var isUntidy: Bool { scenario.features.contains(.untidyStart) }
 
-  mutating func drawUntidyStart() {
+  /// - Returns: for how long further operations begin. They can repair what the first has left stuck, so often there are none.
+  mutating func drawUntidyStart() -> Milliseconds {
     feature = .untidyStart
     now += Self.deploymentTime
 
@@ -40,8 +41,33 @@ extension ScenarioGenerator {
     // The first operation is one that has to keep to the budget.
     focus.node = number(0...scenario.cluster.nodes - 1)
     feature = pick(blemishes.flatMap(\.operations))
-    if feature == .rebalance { add(.rebalance) } else { drawOperation() }
+    if feature == .rebalance || chance(percent: 60) {
+      drawPlainOperation()
+      return pick([0, Self.untidyDuration])
+    }
+
+    drawOperation()
     now += number(500...9_000)
+    return Self.untidyDuration
+  }
+
+  /// An operation with no flaw of its own, and the time to fail. Otherwise a broken release, a short deadline or the next
+  /// operation nearly always explains what the blemish has caused.
+  private mutating func drawPlainOperation() {
+    var job = jobs[focus.job]
+
+    switch feature {
+    case .rebalance: add(.rebalance)
+    case .drain: add(.drain, node: focus.node, amount: 30_000)
+    case .template where job.hasTemplate:
+      lastValue += 1
+      add(.acceptValue, amount: lastValue)
+      add(.setValue, amount: lastValue)
+    default:
+      drawRelease(of: &job, flawPercent: 0)
+      submit(job)
+    }
+    now += 2 * Self.deploymentTime
   }
 
   private mutating func draw(_ blemish: Blemish) {

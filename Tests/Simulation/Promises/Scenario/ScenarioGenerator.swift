@@ -51,8 +51,8 @@ struct ScenarioGenerator {
     var duration: Milliseconds = duration
     if isUntidy {
       submitNewJob()
-      drawUntidyStart()
-      duration = now + Self.untidyDuration
+      let rest = drawUntidyStart()
+      duration = now + rest
     } else {
       for _ in 0..<number(1...3) { submitNewJob() }
     }
