@@ -54,6 +54,11 @@ public enum HostVolumePlacement {
       if namesakes.contains(node.id) || node.hostVolumes[volume.name]?.id.isEmpty == true {
         return "with a volume of this name"
       }
+      // The node would drop its record of the other volume. Only `volume delete -force` leaves one that nobody wants.
+      let mayBeWanted = volume.move != nil || state.restoredAt > 0
+      if mayBeWanted, let other = node.hostVolumes[volume.name], other.id != volume.id.description {
+        return "with an unrecorded volume of this name"
+      }
       if !volume.pluginID.isEmpty, node.attributes[HostVolumeRPC.attribute(ofPlugin: volume.pluginID)] == nil {
         return "without the plugin \"\(volume.pluginID)\""
       }

@@ -104,9 +104,8 @@ extension HostVolumeEndpoints {
     let state = reader
     guard state.restoredAt > 0 else { return }
 
-    // A node's record may still be the snapshot's, which lacks newer volumes. A node that is down may never return.
     let nodes = state.nodes.map(\.value.value).filter { node in
-      node.status == .ready && (node.modifyIndex <= state.restoredAt || offersUnknownVolume(node, named: new.name))
+      Self.mayHaveUnlistedVolumes(node, restoredAt: state.restoredAt) || offersUnknownVolume(node, named: new.name)
     }
 
     let objections = await withTaskGroup(of: String?.self) { group in
@@ -117,6 +116,13 @@ extension HostVolumeEndpoints {
       return found
     }
     if let objection = objections.min() { throw ServerError(.conflict, objection) }
+  }
+
+  /// Whether a node's record may still be the snapshot's, which lacks newer volumes.
+  private static func mayHaveUnlistedVolumes(_ node: Node, restoredAt: UInt64) -> Bool {
+    // A client of release 0.4 never says that it has heard of a restore, so its every later outage would count.
+    guard DiskPolicy(of: node) != nil else { return node.status == .ready && node.modifyIndex <= restoredAt }
+    return node.createIndex < restoredAt && node.attributes[DataCopyRequest.restoreAttribute] != String(restoredAt)
   }
 
   private func offersUnknownVolume(_ node: Node, named name: String) -> Bool {
@@ -133,7 +139,8 @@ extension HostVolumeEndpoints {
       copies = try await clients.ask(node.id, about: .none, measuring: false)
     } catch {
       guard error.code == .unimplemented else {
-        return "node \"\(node.name)\" does not answer, and may have \(forgotten): try again when it is back or down"
+        return "node \"\(node.name)\" does not answer, and may have \(forgotten): try again when it is back. "
+          + "If it is gone for good, remove it with `serai operator api -X PUT /v1/node/\(node.id)/purge`"
       }
 
       // Clients up to release 0.4 tell of their volumes only when they register.
