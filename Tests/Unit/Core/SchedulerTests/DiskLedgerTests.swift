@@ -94,6 +94,19 @@ import Testing
     #expect(try cluster.run(next).plan.placements.map(\.group) == [1])
   }
 
+  @Test(arguments: [200, 400] as [Int64]) func aKeptDiskWithoutBookedOverheadKeepsItsInstance(offered: Int64) throws {
+    var cluster = Cluster()
+    let full = try cluster.add(node(megabytes: 400, nil))
+    try keepDisk(&cluster)
+    try cluster.add(node(megabytes: offered))
+    try cluster.add(makeNode(2))
+
+    cluster.collectsViolations = true
+    let plan = try cluster.run(job("db", isSticky: true).destructivelyChanged()).plan
+    #expect(plan.nodes == [full])
+    #expect(!cluster.violations.contains { $0.contains("overbooks") })
+  }
+
   @Test func theValidatorCountsOverheadAndKeptDisks() throws {
     var cluster = Cluster()
     try cluster.add(node(megabytes: 3 * 545))

@@ -115,10 +115,7 @@ final class VolumeSite {
     try cluster.evaluate(job, .allocStop)
   }
 
-  var dryRun: DryRun {
-    let features = ClusterFeatures(usesStandbys: true, knowsReplacements: true)
-    return DryRun(ClusterSnapshot(cluster.state, now: cluster.now, features: features), queue: nil)
-  }
+  var dryRun: DryRun { cluster.dryRun }
 
   /// Records a move, and evaluates no job.
   func begin(_ volume: Identifier, megabytes: Int64 = 1, to node: Int? = nil, avoiding: [Identifier] = []) throws

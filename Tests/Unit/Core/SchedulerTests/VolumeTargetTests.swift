@@ -58,6 +58,24 @@ import Testing
     #expect(refusal { try site.begin(data) }.contains("sticky = true"))
   }
 
+  @Test func aMoveDisplacesNoVolumeThatTheServersHaveForgotten() throws {
+    try site.change(node: site.nodes[1]) { $0.hostVolumes["data", default: HostVolumeInfo()].id = "\(identifier(500))" }
+    #expect(refusal { try site.begin(data, to: 1) }.contains("unrecorded"))
+  }
+
+  @Test func theValidatorCountsIncomingVolumes() throws {
+    let plan = try site.cluster.run(
+      makeJob("web", count: 3) { $0.constraints = [makeConstraint("", "distinct_hosts", "true")] }
+    ).plan
+    var again = plan
+    for position in plan.placements.indices { again.placements[position].id = identifier(UInt64(600 + position)) }
+
+    _ = try site.begin(data, megabytes: 3400, to: 1)
+    #expect(PlanValidator.problem(of: again, in: site.cluster.state) == nil)
+    _ = try site.begin(try site.create("other"), megabytes: 1, to: 1)
+    #expect(PlanValidator.problem(of: again, in: site.cluster.state)?.contains("overbooks disk") == true)
+  }
+
   @Test func theVolumeAndItsJobNeedSpaceTogether() throws {
     try site.run("db", with: ["data"])
     #expect(refusal { try site.begin(data, megabytes: 4001) }.contains("2 nodes without 4001 MiB"))
