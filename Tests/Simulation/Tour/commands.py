@@ -119,7 +119,7 @@ class Commands:
                 return self._prepare_for_deployment(api, step)
             case "stopAllocation" | "moveAllocation" | "restartAllocation":
                 return self._prepare_for_allocation(api, step)
-            case "drain" | "makeEligible" | "makeIneligible" | "collectOnNode":
+            case "drain" | "makeEligible" | "makeIneligible" | "collectOnNode" | "moveVolume":
                 return self._prepare_for_node(api, step)
             case "setValue":
                 return lambda: set_value(api, step["Amount"])
@@ -169,6 +169,8 @@ class Commands:
                 return lambda: api.put(f"node/{node}/drain", {"DrainSpec": None, "MarkEligible": True})
             case "makeIneligible":
                 return lambda: api.put(f"node/{node}/eligibility", {"Eligibility": "ineligible"})
+            case "moveVolume":
+                return lambda: api.put(f"volume/host/{self._cluster.volume}/move?node_id={node}")
             case _:
                 return lambda: api.put(f"client/gc?node_id={node}")
 

@@ -78,9 +78,13 @@ public struct DryRuns: Subsystem {
   public func previewDrain(of node: Identifier, _ spec: DrainSpec, mayRead: @escaping @Sendable (String) -> Bool)
     async throws(ServerError) -> DrainPreview
   {
-    try await run { dryRun, cancellation throws(ServerError) in
+    let movesVolumes = reader.data(onNode: node).contains { $0.kind == .volume && $0.migrates }
+    let copies = movesVolumes ? await clients.copies(on: node, measuring: true) : []
+
+    return try await run { dryRun, cancellation throws(ServerError) in
       guard dryRun.cluster.state.reader.node(node) != nil else { throw ServerError(.notFound, "node not found") }
       var rehearsal = DrainRehearsal(of: node, spec, in: dryRun) { cancellation.isCancelled }
+      for copy in copies { rehearsal.usedBytes[copy.id] = copy.usedBytes }
       do throws(StateError) { return try rehearsal.preview(mayRead: mayRead) } catch { throw ServerError(error) }
     }
   }
