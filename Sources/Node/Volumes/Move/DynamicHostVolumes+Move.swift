@@ -103,7 +103,8 @@ extension DynamicHostVolumes {
       await copies.removeValue(forKey: wanted.id)?.stop()
       let path: String = try await prepareCopy(of: wanted)
       let receipt: TreeReceiver.Receipt? = receipts.removeValue(forKey: wanted.id)
-      copies[wanted.id] = VolumeCopy(request, into: path, after: receipt, servers: servers, log: log)
+      copies[wanted.id] = VolumeCopy(
+        request, into: path, isSized: wanted.geometry != nil, after: receipt, servers: servers, log: log)
     }
 
     guard let result = await copies[wanted.id]?.outcome(within: Self.answerTime) else { return false }

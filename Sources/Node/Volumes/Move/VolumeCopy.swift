@@ -18,16 +18,21 @@ final class VolumeCopy: Sendable {
   private static let fewBytes: Int64 = 16 << 20
 
   let request: HostVolumeDataRequest
+  private let isSized: Bool
   private let result: Mutex<Outcome?> = .init(nil)
   private let ended: Signal = .init()
   private let task: Mutex<Task<Void, Never>?> = .init(nil)
 
-  /// - Parameter receipt: of the phase before.
+  /// - Parameters:
+  ///   - isSized: the copy lies on a disk of an enforced size, and so cannot fill the node's.
+  ///   - receipt: of the phase before.
   init(
-    _ request: HostVolumeDataRequest, into path: String, after receipt: TreeReceiver.Receipt?, servers: ServerLink,
+    _ request: HostVolumeDataRequest, into path: String, isSized: Bool, after receipt: TreeReceiver.Receipt?,
+    servers: ServerLink,
     log: Logger
   ) {
     self.request = request
+    self.isSized = isSized
 
     let started: Task<Void, Never> = Task {
       let outcome: Outcome
@@ -79,7 +84,8 @@ final class VolumeCopy: Sendable {
         method: HostVolumeDataRequest.method, body: Binary.encode(request))
       defer { stream.cancel() }
 
-      let totals: TreeReceiver.Totals = try await TreeReceiver.receive(tree, over: stream, after: receipt)
+      let channel: any ByteChannel = isSized ? stream : SpaceGuard(stream: stream, path: path)
+      let totals: TreeReceiver.Totals = try await TreeReceiver.receive(tree, over: channel, after: receipt)
       receipt = totals.receipt
       copiedBytes.append(totals.copiedBytes)
 
@@ -93,5 +99,36 @@ final class VolumeCopy: Sendable {
     } while !request.isFinal && Self.isWorthRepeating(after: copiedBytes)
 
     return receipt
+  }
+}
+
+/// Ends a copy at the node's headroom. The volume, and the data of the tasks that are here, can grow after the move was planned.
+private final class SpaceGuard: ByteChannel, Sendable {
+  /// A small part of the headroom.
+  private static let bytesBetweenChecks: Int = 2 << 20
+
+  private let stream: any ByteChannel
+  private let path: String
+  private let uncheckedBytes: Mutex<Int> = .init(0)
+
+  init(stream: any ByteChannel, path: String) {
+    self.stream = stream
+    self.path = path
+  }
+
+  func write(_ bytes: [UInt8]) async throws { try await stream.write(bytes) }
+
+  func read() async throws -> [UInt8]? {
+    guard let piece = try await stream.read() else { return nil }
+
+    // Even the smallest piece can take a block.
+    let isDue = uncheckedBytes.withLock { bytes in
+      bytes += max(piece.count, Int(DiskGeometry.blockBytes))
+      if bytes < Self.bytesBetweenChecks { return false }
+      bytes = 0
+      return true
+    }
+    guard isDue, DiskSpace.unclaimed(at: path)?.bytes == 0 else { return piece }
+    throw ClientError(.invalid, "it has no disk space left for the copy")
   }
 }
