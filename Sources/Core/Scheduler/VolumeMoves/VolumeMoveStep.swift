@@ -42,7 +42,10 @@ package enum VolumeMoveStep: Equatable, Sendable {
     case .switching: self = users.isEmpty ? .ask([move.source, move.target], next: .finishing) : .wait
     // The source keeps its copy until the target has answered, however long that takes.
     case .finishing: self = .ask([move.target] + unlessPurged(move.source), next: nil)
-    case .undoing: self = .ask(unlessPurged(move.source) + unlessPurged(move.target), next: nil)
+    case .undoing:
+      // A lost target keeps its unused copy. Waiting for it would keep the volume from moving anywhere else.
+      let isTargetLost = [nil, .down, .disconnected].contains(state.node(move.target)?.value.status)
+      self = .ask(unlessPurged(move.source) + (isTargetLost ? [] : [move.target]), next: nil)
     }
   }
 

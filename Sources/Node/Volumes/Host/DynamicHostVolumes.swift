@@ -28,6 +28,7 @@ package actor DynamicHostVolumes {
   /// Of the volumes that are moving here.
   var copies: [Identifier: VolumeCopy] = [:]
   var receipts: [Identifier: TreeReceiver.Receipt] = [:]
+  var lastCopyRequests: [Identifier: ContinuousClock.Instant] = [:]
   /// Of the volumes that are moving away.
   var senderMemories: [Identifier: SenderMemory] = [:]
   private var pluginVersions: [String: String] = [:]
@@ -219,6 +220,7 @@ package actor DynamicHostVolumes {
     try await write(.delete(.hostVolumes, key: volume.id.description))
     volumes[volume.id] = nil
     problems[volume.id] = nil
+    lastCopyRequests[volume.id] = nil
     stopOffering(volume)
   }
 

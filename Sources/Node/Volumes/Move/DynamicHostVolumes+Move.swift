@@ -14,10 +14,13 @@ package import Workload
 extension DynamicHostVolumes {
   /// After so long the leader is told that the copy is unfinished, and asks again unless the move was cancelled.
   private static let answerTime: Duration = .seconds(2)
+  /// A copy that no server has asked for in this time may be left from a forgotten move, for which nothing is booked.
+  private static let bookingTime: Duration = .seconds(300)
 
   /// The volumes that are being copied to this node.
   package var incoming: [DynamicHostVolume] {
-    volumes.values.filter { [.partial, .whole].contains(MovingCopy(rawValue: $0.state)) }
+    let asked = lastCopyRequests.filter { ContinuousClock.now - $0.value < Self.bookingTime }
+    return asked.keys.compactMap { volumes[$0] }.filter { [.partial, .whole].contains(MovingCopy(rawValue: $0.state)) }
   }
 
   /// Answers `HostVolumeMove.method`.
@@ -98,6 +101,7 @@ extension DynamicHostVolumes {
     request.volume = wanted.id
     request.move = move.id
     request.isFinal = isFinal
+    lastCopyRequests[wanted.id] = .now
 
     if copies[wanted.id]?.request != request {
       await copies.removeValue(forKey: wanted.id)?.stop()

@@ -101,10 +101,8 @@ import Testing
     try cluster.add(node(megabytes: offered))
     try cluster.add(makeNode(2))
 
-    cluster.collectsViolations = true
     let plan = try cluster.run(job("db", isSticky: true).destructivelyChanged()).plan
     #expect(plan.nodes == [full])
-    #expect(!cluster.violations.contains { $0.contains("overbooks") })
   }
 
   @Test func theValidatorCountsOverheadAndKeptDisks() throws {

@@ -146,7 +146,7 @@ import Testing
     #expect(try site.step(move) == .enter(phase))
 
     try site.enter(phase, move)
-    let nodes = phase == .finishing ? [move.target, move.source] : [move.source, move.target]
+    let nodes = phase == .finishing ? [move.target, move.source] : [move.source]
     #expect(try site.step(move) == .ask(nodes, next: nil))
     #expect(try site.current(move).volumes.map(\.nodeID) == [nodes[0], nodes[0]])
   }
