@@ -38,7 +38,6 @@ extension CombinedWorkload {
 
     var request = VolumeMoveRequest(Identifier(using: &simulator.random), of: Self.volumeID, by: .command)
     request.node = node
-    request.usedBytes[Self.volumeID] = Int64(scenario.cluster.volumeSize) << 20 - 1
     guard let move = try? dryRun.begin(request, region: "global") else { return nil }
     return .hostVolumeChange(move.change(of: move.volumes[0], entering: .copying, state, random: &simulator.random))
   }
