@@ -40,6 +40,7 @@ extension ScenarioGenerator {
 
     // The first operation is one that has to keep to the budget.
     focus.node = number(0...scenario.cluster.nodes - 1)
+    if blemishes.contains(.emptyNode) { focus.node = 0 }
     feature = pick(blemishes.flatMap(\.operations))
     if feature == .rebalance || chance(percent: 60) {
       drawPlainOperation()
@@ -104,10 +105,12 @@ extension ScenarioGenerator {
       }
       now += Self.deploymentTime
     case .emptyNode:
-      add(.makeIneligible, node: node, after: -now + 900)
-      add(.makeEligible, node: node)
-      if chance(percent: 75) {
-        add(pick(Action.spoilings + [.failChecksOnNode]), node: node, lasting: number(12_000...24_000))
+      // The cluster has grown from one node, often by machines that all have the same defect.
+      let defect = chance(percent: 75) ? pick(Action.spoilings + [.failChecksOnNode]) : nil
+      for new in 1..<scenario.cluster.nodes {
+        add(.makeIneligible, node: new, after: -now + 900)
+        add(.makeEligible, node: new)
+        if let defect { add(defect, node: new, lasting: number(12_000...24_000)) }
       }
     }
     now += number(500...2_000)
