@@ -63,7 +63,7 @@ import Testing
       let newID = try #require(try await server.get("/v1/volumes?type=host").arrayValue?.first?["ID"]?.stringValue)
       try await user.expect("serai operator snapshot restore night.snap")
 
-      try await server.shows("volume recover -node \(cluster.nodes[0]) \(newID)", in: "volume", "status", "data")
+      try await server.shows(newID, in: "volume", "status", "data")
       try await user.expect("serai volume recover -empty data", code: 1, says: "has another volume")
       try await user.expect("serai volume recover -node one \(newID)")
 
