@@ -93,7 +93,26 @@ extension ClusterHistory {
       else { return nil }
       return "\(job.id) is still being rebalanced, although a move has failed"
     }
-    return hidden + armed
+    return hidden + armed + runs.compactMap(rebalancing)
+  }
+
+  /// A copy that fails beside its original is stopped at once, so only its run shows the failure.
+  private func rebalancing(afterFailureOf run: Run) -> Violation? {
+    guard let end = run.signalledAt, end - run.start.time > JobShape.healthyDeadline - cluster.latency,
+      !run.served(from: 0, to: end), let copy = allocation(of: run), copy.last.isJudged
+    else { return nil }
+
+    let group = run.start.group
+    let wasRebalanced = copy.job.live(of: group).contains { $0.isRebalanced && $0.index == run.start.index }
+    let time = end + cluster.latency
+    guard wasRebalanced, let view = views.first(where: { $0.time > time }),
+      view.job(run.start.job)?.live(of: group).contains(where: \.isRebalanced) == true,
+      steps([.rebalance], from: copy.placedBy, to: view.time).isEmpty,
+      !excuses(.notYetHeard, if: wasCutOff(run.start.node, from: run.start.time, to: view.time)),
+      !wasRestored(from: run.start.time, to: view.time)
+    else { return nil }
+
+    return Violation(.rebalanceNeverEnds, at: time, "the rebalancing goes on, although \(run) has failed")
   }
 
   /// Promise 5: a volume changes its node only after its users have stopped.
