@@ -2,57 +2,48 @@ public import Codec
 public import Model
 public import State
 
-/// Which changes of templates have halted the rollout of a group. All that it needs is in the allocations' records.
+/// Which changes of templates have halted the rollout of a group: its stored `ValueRollout` records, brought up to date with what
+/// its allocations report now.
 ///
 /// A change is halted when an allocation did not get healthy with it. The halt ends when that allocation gets healthy after
 /// all, or when another one has left the old value because it stopped working, and is healthy with the new one.
 public struct TemplateHalts {
   /// The changes that an operator has let through.
   let promoted: [SourceChange]
-  /// Those that had ended a halt by getting healthy, until another one failed with the same change.
-  let refuted: [StoredAllocation]
-  /// The orders that record who has just ended a halt. Its own report of that outlasts neither a reboot nor its end.
+  /// The orders that store the end of a halt. The report that ends it outlasts neither a reboot nor its allocation.
   let endings: [TemplateOrder]
-  private let halts: [TemplateOrder]
+  private let halts: [ValueRollout]
 
-  /// - Parameter all: the allocations of one group.
-  init(_ all: [StoredAllocation], _ state: StateReader) {
-    let orders: [TemplateOrder] = all.compactMap(\.templateOrder)
-    promoted = orders.filter { $0.verdict == .force }.flatMap(\.changes).distinct
+  /// - Parameter all: the allocations of the group.
+  init(inGroup name: String, of key: JobKey, _ all: [StoredAllocation], _ state: StateReader) {
+    let stored = (state.job(key)?.valueRollouts ?? []).filter { $0.group == name }
+    promoted = stored.filter { $0.status == .promoted }.map(\.candidate)
 
-    let failures: [Identifier: [SourceChange]] = Self.blamedValues(among: all, state)
-    let failed: [StoredAllocation] = all.filter { failures[$0.id]?.isEmpty == false }
-    let recovered: [StoredAllocation] = all.filter { $0.overcomeHalt != nil }
-    let standing: [StoredAllocation] = recovered.filter { proof in !failed.contains { $0.hasFailed(since: proof) } }
-    let standingIDs: Set<Identifier> = Set(standing.map(\.id))
-    refuted = recovered.filter { !standingIDs.contains($0.id) }
-    endings = standing.compactMap(\.haltOrder).map { halt in
-      var ending: TemplateOrder = halt
+    endings = all.filter(\.hasOvercomeHalt).compactMap(\.haltOrder).map { halt in
+      var ending = halt
       ending.verdict = .wait
       ending.request = 0
       return ending
     }
 
-    // The orders outlast the record of the allocation that failed, and what a reboot of its host has made it forget.
-    var ordered: [TemplateOrder] = []
-    for case let order? in Self.current(all).map(\.templateOrder) where order.verdict == .halt {
-      if !ordered.contains(where: { $0.changes == order.changes && $0.haltedBy == order.haltedBy }) {
-        ordered.append(order)
+    let failures = Self.blamedValues(among: all, state)
+    var found: [ValueRollout] = []
+    for allocation in all {
+      for value in failures[allocation.id] ?? [] {
+        let resumed = stored.first { $0.status == .resumed && [$0.candidate].has(value) }
+        if resumed.map(allocation.hasHadTurn) ?? true { found.append(allocation.halt(of: value)) }
       }
     }
-    ordered.removeAll { order in all.contains { $0.id == order.haltedBy && $0.isHealthy(with: order.changes) } }
-    ordered.removeAll { order in
-      let isBlamed = order.changes.contains(where: (failures[order.haltedBy] ?? []).has)
-      return !isBlamed
-        && all.contains { $0.id == order.haltedBy && order.changes.allSatisfy($0.blamelessValues.has) }
+
+    // A stored halt outlasts the allocation that failed, but that allocation can take it back.
+    found += stored.filter { halt in
+      guard halt.status == .halted else { return false }
+      guard let cause = state.allocation(halt.haltedBy)?.value else { return true }
+      return !cause.isHealthy(with: [halt.candidate]) && !cause.blamelessValues.has(halt.candidate)
     }
 
-    let overcome: [SourceChange] = standing.flatMap { $0.templateOrder?.changes ?? [] }.distinct
-    halts = (failed.map { $0.halt(of: failures[$0.id] ?? []) } + ordered).map { halt in
-      var rest: TemplateOrder = halt
-      rest.changes.removeAll(where: overcome.has)
-      return rest
-    }
+    let overcome = endings.flatMap(\.changes)
+    halts = found.filter { !overcome.has($0.candidate) }
   }
 
   /// Rule 4: returns, by allocation, the values that it has failed with and had not been down before.
@@ -87,9 +78,12 @@ public struct TemplateHalts {
       let own: [SourceChange] = allocation.templates.failed + (allocation.haltOrder?.changes ?? [])
       for change in own where !known.contains(change) { known.append(change) }
     }
+    for stored in state.job(key)?.valueRollouts ?? [] where stored.group == name && stored.status == .halted {
+      if !known.has(stored.candidate) { known.append(stored.candidate) }
+    }
     if known.isEmpty { return [] }
 
-    let found: TemplateHalts = .init(all, state)
+    let found = TemplateHalts(inGroup: name, of: key, all, state)
     return known.filter { found.isHalted($0) && !found.promoted.has($0) }
   }
 
@@ -116,7 +110,7 @@ public struct TemplateHalts {
     let settled: [StoredAllocation] = live.filter {
       $0.templates.phase == .idle && Availability(of: $0, ignoresChecks: false, state).isAvailable
     }
-    let promoted: [SourceChange] = TemplateHalts(live, state).promoted
+    let promoted: [SourceChange] = TemplateHalts(inGroup: name, of: key, live, state).promoted
 
     var versions: [VariableRevision] = []
     for change in held where !promoted.has(change) {
@@ -137,28 +131,13 @@ public struct TemplateHalts {
   }
 
   /// Nil unless every change that the allocation holds back is halted.
-  func halt(of allocation: StoredAllocation) -> TemplateOrder? {
+  func halt(of allocation: StoredAllocation) -> ValueRollout? {
     let waiting: [SourceChange] = allocation.templates.waiting
     guard waiting.allSatisfy(isHalted) else { return nil }
-    return halts.first { waiting.contains(where: $0.changes.has) }
+    return halts.first { waiting.has($0.candidate) }
   }
 
-  private func isHalted(_ change: SourceChange) -> Bool { halts.contains { $0.changes.has(change) } }
-
-  /// The allocations that have not ended, and those that these replace. A system job's next one on another node names no
-  /// predecessor, so what its newest version has left on a lost or drained node counts too.
-  private static func current(_ all: [StoredAllocation]) -> [StoredAllocation] {
-    let replaced: Set<Identifier> = Set(all.lazy.filter { !$0.isTerminal }.map(\.previousAllocation))
-    let newest: UInt64? = all.lazy.compactMap(\.job.value.version).max()
-
-    return all.filter { allocation in
-      let job: Job = allocation.job.value
-      let hasLeftItsNode: Bool =
-        allocation.wasInterrupted || allocation.desiredStatus == .evict || allocation.stopReason == .migrating
-      return !allocation.isTerminal || replaced.contains(allocation.id)
-        || job.runsOnEveryNode && job.version == newest && hasLeftItsNode
-    }
-  }
+  private func isHalted(_ change: SourceChange) -> Bool { halts.contains { [$0.candidate].has(change) } }
 }
 
 extension StoredAllocation {
@@ -188,23 +167,16 @@ extension StoredAllocation {
   /// It was told to hold a change back, took it because the old value stopped working, and got healthy.
   var hasOvercomeHalt: Bool { haltOrder.map { isHealthy(with: $0.changes) } ?? false }
 
-  /// That halt, also once its end is recorded: no other order to wait names who has halted.
-  fileprivate var overcomeHalt: TemplateOrder? {
-    templateOrder.flatMap { hasOvercomeHalt || $0.verdict == .wait && !$0.haltedBy.isNone ? $0 : nil }
-  }
-
   func isHealthy(with changes: [SourceChange]) -> Bool {
     let status: TemplateStatus = templates
     return status.phase == .idle && changes.allSatisfy { status.taken.has($0) && !status.failed.has($0) }
   }
 
-  /// Whether it was given a turn with the change that `proof` got healthy with, and failed.
-  fileprivate func hasFailed(since proof: StoredAllocation) -> Bool {
-    guard let order = templateOrder, let halt = proof.overcomeHalt, order.verdict == .take, order.index >= halt.index
-    else { return false }
-
-    let hasHadTurn: Bool = templates.request != order.request && templates.phase != .trying
-    return hasHadTurn && halt.changes.contains(where: templates.failed.has)
+  /// Whether its failure with a value came after that value's rollout was resumed.
+  fileprivate func hasHadTurn(since resumed: ValueRollout) -> Bool {
+    if createIndex > resumed.index { return true }
+    guard let order = templateOrder, order.verdict == .take, order.index >= resumed.index else { return false }
+    return order.changes.has(resumed.candidate) && templates.request != order.request && templates.phase != .trying
   }
 
   /// The values that it got while it was down, and the newer ones for which its node has cut that turn short.
@@ -223,15 +195,11 @@ extension StoredAllocation {
     return order.request == templates.request || templates.phase == .trying && templates.taken.has(value)
   }
 
-  fileprivate func halt(of changes: [SourceChange]) -> TemplateOrder {
-    var halt: TemplateOrder = .init()
-    halt.changes = changes
+  fileprivate func halt(of value: SourceChange) -> ValueRollout {
+    var halt = ValueRollout()
+    halt.candidate = value
     halt.haltedBy = id
     halt.reason = templates.failure
     return halt
   }
-}
-
-extension [SourceChange] {
-  fileprivate var distinct: [SourceChange] { reduce(into: []) { if !$0.has($1) { $0.append($1) } } }
 }

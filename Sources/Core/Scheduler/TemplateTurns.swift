@@ -9,6 +9,7 @@ public struct TemplateTurns {
   private let all: [StoredAllocation]
   private let limit: Int
   private let count: Int
+  private let job: Job
   private let budget: DisruptionBudget
   /// Those that hold changes back and have no turn, the one whose last turn is longest ago first.
   private let asking: [StoredAllocation]
@@ -17,13 +18,14 @@ public struct TemplateTurns {
   package init(_ group: TaskGroup, of job: Job, _ records: [Shared<StoredAllocation>], _ state: StateReader) {
     let all: [StoredAllocation] = records.map(\.value)
     (self.state, self.all, count) = (state, all, group.count ?? 1)
+    self.job = job
     limit = job.rollingUpdate(of: group).map { $0.maxParallel ?? 1 } ?? .max
     budget = DisruptionBudget(
       for: .update, in: group, of: job, records, asking: Set(all.filter(\.asksForTemplateTurn).map(\.id)), state)
     asking = all.filter(\.asksForTemplateTurn).sorted {
       ($0.templateOrder?.index ?? 0, $0.nameIndex, $0.id) < ($1.templateOrder?.index ?? 0, $1.nameIndex, $1.id)
     }
-    halts = TemplateHalts(all, state)
+    halts = TemplateHalts(inGroup: group.name, of: job.storedKey, all, state)
   }
 
   /// One for each group of a job in which an allocation asks for a turn.
@@ -66,7 +68,7 @@ public struct TemplateTurns {
     }
     // The old value may be back, so that nothing is left to roll out.
     let withdrawn: [StoredAllocation] = all.filter(\.hasWithdrawnFromHalt)
-    entry.orders += (withdrawn + halts.refuted).map { $0.order(.wait) }
+    entry.orders += withdrawn.map { $0.order(.wait) }
     if !withdrawn.isEmpty || candidates.contains(where: \.hasNewValueSinceHalt) {
       entry.rescheduling.allocations += unreplaced.map(\.id)
     }
@@ -115,12 +117,8 @@ public struct TemplateTurns {
 
   /// The failed allocations whose place is still empty.
   private var unreplaced: [StoredAllocation] {
-    var seen: Set<String> = []
-    return all.filter { !$0.isStandby }.sorted {
-      ($0.isTerminal ? 0 : 1, $0.createIndex) > ($1.isTerminal ? 0 : 1, $1.createIndex)
-    }.filter {
-      seen.insert($0.job.value.runsOnEveryNode ? "\($0.nodeID)" : "\($0.nameIndex)").inserted
-        && $0.clientStatus == .failed && !$0.isServerTerminal && $0.nameIndex < count
+    Instance.lastAllocations(of: job, among: all.map { Shared($0) }).filter {
+      $0.clientStatus == .failed && !$0.isServerTerminal && $0.nameIndex < count
     }
   }
 

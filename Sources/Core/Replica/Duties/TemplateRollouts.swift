@@ -38,13 +38,12 @@ struct TemplateRollouts {
     while let key = changed.filter(isDecidable).min() {
       changed.remove(key)
       // The scheduler goes first: it may replace what has failed, or what would restart in vain.
-      let isDue: Bool = state.evaluations(ofJob: key).contains {
-        $0.value.status == .pending && $0.value.waitUntil == nil
-      }
+      let isDue: Bool = state.pendingEvaluations(ofJob: key).contains { $0.value.waitUntil == nil }
       if isDue, !state.schedulerConfiguration.pauseEvalBroker { continue }
       let groups: [TemplateTurns] = TemplateTurns.ofGroups(of: key, in: state)
       if groups.isEmpty { asking.remove(key) }
       var entry: TemplateOrders = TemplateOrders()
+      entry.keepsDecisions = true
       for group in groups { group.decide(into: &entry) }
       if !entry.rescheduling.allocations.isEmpty, let job = state.job(key) {
         entry.rescheduling.transition.forceReschedule = true

@@ -52,7 +52,7 @@ extension NodePass {
         continue
       }
       // Only now: where the present version doesn't suit, an earlier one would be stopped again.
-      if !isNewCanary, let earlier = earlierVersion(for: slot) {
+      if !isNewCanary, let earlier = earlierVersion(for: slot, columns) {
         others[earlier.version ?? 0, default: (earlier, [])].slots.append(slot)
         continue
       }
@@ -67,10 +67,12 @@ extension NodePass {
   }
 
   /// Nil if the node gets the current version. A deployment that runs tries its own allocations again.
-  private func earlierVersion(for slot: Int) -> Job? {
+  private func earlierVersion(for slot: Int, _ columns: NodeColumns) -> Job? {
     let last: StoredAllocation? = before[slot]?.value
     if last?.runs(job) == true, rollout?.isHalted != true { return nil }
-    return versions?.choice(after: last).version?.value
+
+    let instance = Instance(group: group.name, index: nameIndex, node: columns.ids[slot])
+    return versions?.choice(for: instance, after: last).version?.value
   }
 
   private func waitForDeployment(_ plan: inout SchedulingRun) {

@@ -106,7 +106,7 @@ struct NodePass {
         now: plan.now)
       ?? .init(replacements: outdated.count)
     outcome.canaries = step.canaries
-    if !isForAllNodes(step) { versions = RestoredVersions(record, of: group, in: job, among: allocations, plan.state) }
+    if !isForAllNodes(step) { versions = RestoredVersions(record, of: group, in: job, plan.state) }
 
     let replaced: Set<Identifier> = Set((outdated + restarted).map(\.value.id))
     plan.cancelUnclaimedStandbys { [name = group.name] in

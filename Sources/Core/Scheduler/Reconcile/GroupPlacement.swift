@@ -121,9 +121,7 @@ extension GroupReconciler {
     }
   }
 
-  func restoredVersions(among allocations: [Shared<StoredAllocation>]) -> RestoredVersions? {
-    state.map { RestoredVersions(rollout, of: group, in: job, among: allocations, $0.value) }
-  }
+  var restoredVersions: RestoredVersions? { state.map { RestoredVersions(rollout, of: group, in: job, $0.value) } }
 
   /// Nil for the current version. A deployment that runs tries its own allocations again.
   private func otherVersion(after last: StoredAllocation, _ versions: RestoredVersions?) -> Shared<Job>? {
@@ -164,7 +162,8 @@ extension GroupReconciler {
       } else {
         decision.updates.place += 1
       }
-      request.otherVersion = versions.choice(after: last[index]?.value).version
+      let instance = Instance(group: group.name, index: index)
+      request.otherVersion = versions.choice(for: instance, after: last[index]?.value).version
       decision.placements.append(request)
     }
   }

@@ -90,7 +90,7 @@ struct GroupReconciler {
     let needsCanaries = needsCanaries(kept)
     reduce(&kept, to: wantedCount(needsCanaries: needsCanaries), into: &decision)
     keepOneCopyOfEachCanary(&canaries, into: &decision)
-    let versions = isHalted || needsCanaries ? restoredVersions(among: allocations) : nil
+    let versions = isHalted || needsCanaries ? restoredVersions : nil
     if let versions { holdInstancesWithData(&kept, versions, into: &decision) }
     decision.waits = kept.compactMap(waitReason) + canaries.compactMap(waitReason)
     update(kept, needsCanaries: needsCanaries, into: &decision)

@@ -32,14 +32,12 @@ struct Vacancies: Sendable {
   private static func vacancies(of job: StoredJob, _ state: StateReader) -> [Vacancy] {
     guard job.spec.value.type == .service, !job.isStopped else { return [] }
 
-    let pending: [Shared<Evaluation>] = state.evaluations(ofJob: job.key).filter { $0.value.status == .pending }
-    let deployment: Deployment? = state.currentDeployment(ofJob: job.key)
+    let pending: [Shared<Evaluation>] = state.pendingEvaluations(ofJob: job.key)
 
     return state.allocations(ofJob: job.key).compactMap { record in
       guard record.value.isUnreplacedService, record.value.runs(job.spec.value), let group = record.value.group else {
         return nil
       }
-      if deployment?.status == .failed, deployment?.id == record.value.deploymentID { return nil }
 
       // Until it has a follow-up, it waits for the evaluation that came with the report of its failure.
       let followUp: Shared<Evaluation>? = pending.first { $0.value.id == record.value.followupEvalID }

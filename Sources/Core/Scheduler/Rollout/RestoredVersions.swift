@@ -19,41 +19,36 @@ struct RestoredVersions {
   private let job: Job
   private let group: TaskGroup
   private let oldestVersion: UInt64
-  private let lastAvailable: [Instance: Shared<Job>]
+  private let lastAvailable: OrderedTable<Instance, UInt64>
+  /// The versions that instances may return to.
+  private let versions: [UInt64: Shared<Job>]
 
-  /// - Parameter allocations: the group's, without standbys.
-  init(
-    _ rollout: Rollout, of group: TaskGroup, in job: Job, among allocations: [Shared<StoredAllocation>],
-    _ state: StateReader
-  ) {
+  init(_ rollout: Rollout, of group: TaskGroup, in job: Job, _ state: StateReader) {
     let stored = state.job(job.storedKey)
-    let oldestVersion = stored?.lastStoppedVersion ?? 0
-    let own = allocations.sorted(by: NodePass.newestFirst).map(\.value).filter {
-      $0.job.value.createIndex == job.createIndex && $0.version >= oldestVersion
-    }
-
     self.job = job
     self.group = group
-    self.oldestVersion = oldestVersion
-    lastAvailable = Dictionary(own.filter(\.hasPassedTrial).map { (Instance($0), $0.job) }) { newest, _ in newest }
+    oldestVersion = stored?.lastStoppedVersion ?? 0
+    lastAvailable = stored?.lastAvailableVersions ?? OrderedTable()
 
-    // Allocations know their version, also when the job's history has dropped it.
-    let spec = rollout.proven.flatMap { number in
-      stored?.version(number)?.spec ?? own.first { $0.version == number }?.job
+    var versions: [UInt64: Shared<Job>] = [:]
+    for number in Set(lastAvailable.map(\.value) + [rollout.proven].compactMap(\.self)) {
+      let spec = state.version(number, ofJob: job.storedKey)
+      if spec?.value.group(named: group.name) != nil { versions[number] = spec }
     }
-    proven = spec?.value.group(named: group.name) == nil ? nil : spec
+    self.versions = versions
+    proven = rollout.proven.flatMap { versions[$0] }
   }
 
-  /// - Parameter last: the instance's last allocation; nil if it has had none.
-  func choice(after last: StoredAllocation?) -> Choice {
-    guard let last, last.version >= oldestVersion, last.stopReason != .countReduced else { return choice(of: proven) }
+  func choice(after last: StoredAllocation) -> Choice { choice(for: Instance(last), after: last) }
+
+  /// - Parameter last: the instance's last allocation; nil if it has had none, or that has been collected.
+  func choice(for instance: Instance, after last: StoredAllocation?) -> Choice {
+    let known = lastAvailable[instance].flatMap { versions[$0] } ?? proven
+    guard let last, last.version >= oldestVersion, last.stopReason != .countReduced else { return choice(of: known) }
 
     // What was placed outside of a deployment has been given its version by this rule before.
     if last.hasPassedTrial || last.deploymentID.isNone, !last.isServerTerminal { return choice(of: last.job) }
-
-    // An update in place overwrites an allocation's version, so the last available one on record can be out of date.
-    let known = [lastAvailable[Instance(last)], proven].compactMap(\.self)
-    guard let older = known.max(by: { $0.value.version ?? 0 < $1.value.version ?? 0 }) else { return choice(of: nil) }
+    guard let older = known else { return choice(of: nil) }
 
     let handsDataBack =
       last.group?.writesLastingData == true && older.value.version ?? 0 < last.version
