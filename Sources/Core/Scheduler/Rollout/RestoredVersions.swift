@@ -19,6 +19,7 @@ struct RestoredVersions {
   private let job: Job
   private let group: TaskGroup
   private let oldestVersion: UInt64
+  private let leftOutNodes: [Identifier]
   private let lastAvailable: OrderedTable<Instance, UInt64>
   /// The versions that instances may return to.
   private let versions: [UInt64: Shared<Job>]
@@ -28,6 +29,7 @@ struct RestoredVersions {
     self.job = job
     self.group = group
     oldestVersion = stored?.lastStoppedVersion ?? 0
+    leftOutNodes = rollout.leftOutNodes
     lastAvailable = stored?.lastAvailableVersions ?? OrderedTable()
 
     var versions: [UInt64: Shared<Job>] = [:]
@@ -46,8 +48,10 @@ struct RestoredVersions {
     let known = lastAvailable[instance].flatMap { versions[$0] } ?? proven
     guard let last, last.version >= oldestVersion, last.stopReason != .countReduced else { return choice(of: known) }
 
-    // What was placed outside of a deployment has been given its version by this rule before.
-    if last.hasPassedTrial || last.deploymentID.isNone, !last.isServerTerminal { return choice(of: last.job) }
+    // What was placed outside of a deployment has been given its version by this rule before. But a node that is left out has
+    // got the candidate on trial.
+    let wasRestored = last.deploymentID.isNone && !(last.runs(job) && leftOutNodes.contains(last.nodeID))
+    if last.hasPassedTrial || wasRestored, !last.isServerTerminal { return choice(of: last.job) }
     guard let older = known else { return choice(of: nil) }
 
     let handsDataBack =

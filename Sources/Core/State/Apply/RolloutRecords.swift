@@ -49,7 +49,10 @@ extension State {
       let isNewest = version >= max(floor ?? 0, job.lastAvailableVersions[instance] ?? 0)
       let hasNode = instance.node.isNone || reader.nodes[instance.node] != nil
 
-      guard allocation.hasPassedTrial, isNewest, hasNode else { return }
+      // Without a verdict, a task in a crash loop would pass.
+      let wasAvailable = allocation.hasPassedTrial && allocation.deploymentStatus?.healthy == true
+
+      guard wasAvailable, isNewest, hasNode else { return }
       job.lastAvailableVersions.set(instance, version)
     }
     reader.jobs.set(job.key, job)
