@@ -135,7 +135,7 @@ public final class JobAdmission: Subsystem {
     // Not for `validate`: who may only read jobs learns nothing of intentions.
     let denied: [String] = deniedCalls(of: job)
     let warnings: [String] =
-      ofValidation + job.diskWarnings(in: reader) + job.volumeWarnings(in: reader)
+      ofValidation + job.diskWarnings(in: reader) + job.volumeWarnings(in: reader) + job.outageWarnings(in: reader)
       + (denied.isEmpty || hasConsulClients ? [] : denied)
     job.removeIgnoredIDs()
     return (job, warnings.oneEachLine)

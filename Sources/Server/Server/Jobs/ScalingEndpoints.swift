@@ -1,4 +1,5 @@
 internal import Codec
+internal import Explain
 public import Model
 internal import Replica
 internal import Scheduler
@@ -24,6 +25,9 @@ extension JobEndpoints {
     if request.error, request.count != nil {
       throw ServerError(.invalid, "scaling action should not contain count if error is true")
     }
+    let before = reader
+    let warning = request.count.flatMap { before.job(key)?.warning(aboutScaling: group, to: Int(clamping: $0), before) }
+
     let most = configuration.jobMaxCount
     let applied = try await core.propose { state throws(ServerError) in
       guard let job = state.job(key) else { throw ServerError(.notFound, "job not found") }
@@ -53,7 +57,9 @@ extension JobEndpoints {
       }
       return .jobScaling(payload)
     }
-    return answer(applied.evaluation, applied, about: key)
+    var response = answer(applied.evaluation, applied, about: key)
+    response.warnings = warning ?? ""
+    return response
   }
 }
 

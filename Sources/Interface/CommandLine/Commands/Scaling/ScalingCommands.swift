@@ -39,6 +39,9 @@ let jobScale = Command(
   }
   invocation.warnOfLostDisks(scaling: group, of: identity.id, namespace: identity.namespace, to: count)
   let response: JobRegisterResponse = try client.put(path + "/scale", body: request, namespace: identity.namespace)
+  if !response.warnings.isEmpty {
+    invocation.terminal.print(invocation.terminal.yellow("Job Warnings:\n\(Printed(message: response.warnings))\n"))
+  }
   return try follow(response.evalID, invocation, wantsWorkingJob: true)
 }
 

@@ -1,0 +1,51 @@
+import Codec
+package import Model
+import Scheduler
+package import State
+
+/// Two changes of a job take serving instances away without asking the disruption budget, as in Nomad. Both look harmless.
+extension Job {
+  /// Returns the warnings about registering this version over the job's current one.
+  package func outageWarnings(in state: StateReader) -> [String] {
+    guard stop != true, let stored = state.job(JobKey(namespace ?? "default", id)), isLongRunning else { return [] }
+
+    let current = stored.spec.value
+    let addsGroup = taskGroups.contains { current.group(named: $0.name) == nil }
+
+    return current.taskGroups.compactMap { old in
+      if let new = group(named: old.name) { return stored.warning(aboutScaling: old.name, to: new.count ?? 1, state) }
+
+      guard addsGroup, stored.instances(of: old.name, state).contains(where: { $0.passes(in: state) }) else {
+        return nil
+      }
+      return
+        "group \"\(old.name)\" is removed or renamed, so all its instances stop at once, whatever the update block says. "
+        + "To avoid an outage, add the new group first and remove this one in a later version"
+    }
+  }
+}
+
+extension StoredJob {
+  /// Returns a warning if a lower count stops a healthy instance and keeps a sick one.
+  package func warning(aboutScaling name: String, to count: Int, _ state: StateReader) -> String? {
+    guard spec.value.type == .service, count > 0, count < spec.value.group(named: name)?.count ?? 1 else { return nil }
+
+    let byIndex = Dictionary(grouping: instances(of: name, state), by: \.nameIndex).sorted { $0.key < $1.key }.map(
+      \.value)
+    let stopsHealthy = byIndex.dropFirst(count).joined().contains { $0.passes(in: state) }
+    let sick = byIndex.prefix(count).first { copies in
+      copies.allSatisfy { AllocationHealth($0, state).problem?.severity == .fault }
+    }
+    guard stopsHealthy, let kept = sick?.first else { return nil }
+
+    return "group \"\(name)\": a lower count stops the highest indexes, so it stops a healthy instance and keeps "
+      + "allocation \(kept.id.description.prefix(8)), which is not healthy. Replace that one with "
+      + "`serai alloc stop \(commandTarget(String(kept.id.description.prefix(8)), in: key.namespace))`"
+  }
+
+  fileprivate func instances(of group: String, _ state: StateReader) -> [StoredAllocation] {
+    state.allocations(ofJob: key).map(\.value).filter {
+      $0.groupName == group && !$0.isTerminal && !$0.isStandby && $0.deploymentStatus?.canary != true
+    }
+  }
+}
