@@ -34,7 +34,8 @@ struct PresentAllocations: Sendable {
     return occupants
   }
 
-  private mutating func count(_ amount: Int, slot: Int, group: String) {
+  /// Counts allocations without remembering their ids.
+  mutating func count(_ amount: Int, slot: Int, group: String) {
     countBySlot[slot, default: 0] += amount
     countByGroupAndSlot[group, default: [:]][slot, default: 0] += amount
   }

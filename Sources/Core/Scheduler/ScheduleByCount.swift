@@ -14,7 +14,7 @@ extension SchedulingRun {
       stillSuits: { suitability.suits(group: $0, node: $1) }, score: { suitability.score(group: $0, node: $1) },
       state: Shared(state), resizable: resizable,
       waitsForNewVersion: { [self] in waitsForNewVersion($0) },
-      heldGroups: heldGroups, crowded: crowdedAllocations(suitability, resizable: resizable))
+      heldGroups: heldGroups, crowded: crowdedAllocations(suitability, resizable: resizable), scope: scope)
     var decision = reconciler.decide(random: &random)
 
     if let deployment = decision.deployment {
@@ -45,6 +45,7 @@ extension SchedulingRun {
     advanceReplacements(of: &decision, beside: surplus)
     cancelUnclaimedStandbys()
     admit(&decision)
+    if decision.groups.contains(where: { !$0.placements.isEmpty }) { noteOmittedInstances() }
 
     if let job = job?.value, job.isAllAtOnce {
       placeAllAtOnce(decision, random: &random)
@@ -81,11 +82,15 @@ extension SchedulingRun {
 
     if isHeldBack {
       for index in placing {
-        queued[decision.groups[index].name] = decision.groups[index].placements.count
+        queued[decision.groups[index].name] =
+          decision.groups[index].placements.count + decision.groups[index].backlog.count
         decision.groups[index].placements = []
       }
     } else if isProbe, !job.isAllAtOnce {
-      for index in placing { decision.groups[index].placements.removeSubrange(1...) }
+      for index in placing {
+        decision.groups[index].placements.removeSubrange(1...)
+        decision.groups[index].backlog = 0..<0
+      }
     } else {
       withholdReservations(
         whilePlacing: placing.compactMap { decision.groups[$0].groupIndex }.map { job.taskGroups[$0] })
@@ -149,7 +154,10 @@ extension SchedulingRun {
       }
     }
     for batch in batches(own, of: job.value.taskGroups[groupIndex]) {
-      place(batch, of: job, groupIndex: groupIndex, isOtherVersion: false, isDeployed: isDeployed, random: &random)
+      let backlog = batch.last?.nameIndex == own.last?.nameIndex ? group.backlog : 0..<0
+      place(
+        batch, then: backlog, of: job, groupIndex: groupIndex, isOtherVersion: false, isDeployed: isDeployed,
+        random: &random)
     }
     for version in others.keys.sorted() {
       guard let (spec, requests) = others[version],
@@ -182,7 +190,8 @@ extension SchedulingRun {
   static var explainedPlacements: Int { 4 }
 
   private mutating func place(
-    _ requests: [PlacementRequest], of spec: Shared<Job>, groupIndex: Int, isOtherVersion: Bool, isDeployed: Bool,
+    _ requests: [PlacementRequest], then backlog: Range<Int> = 0..<0, of spec: Shared<Job>, groupIndex: Int,
+    isOtherVersion: Bool, isDeployed: Bool,
     random: inout RandomBits
   ) {
     let group = spec.value.taskGroups[groupIndex]
@@ -198,11 +207,12 @@ extension SchedulingRun {
     var candidates = selection.slots(columns)
     if let target = onlyNode(for: requests[0], of: group) { candidates.removeAll { columns.ids[Int($0)] != target } }
     let excluded = excludeByCSIVolumes(&candidates, for: requests[0], of: group)
+    let total = requests.count + backlog.count
     let seed = random.next()
     let usesSpread = usesSpreadAlgorithm(spec.value)
     var ranking = GroupRanking(
       requirement, candidates: candidates, occupants: present.occupants(group: group.name), use: use,
-      usesSpreadAlgorithm: usesSpread, seed: seed, placements: requests.count)
+      usesSpreadAlgorithm: usesSpread, seed: seed, placements: total)
 
     // A larger quota would not help a group that no node can take.
     let asksQuota: Bool = quota != nil && !ranking.suitableSlots.isEmpty
@@ -211,9 +221,17 @@ extension SchedulingRun {
     var metric: Int?
     var hasFailed = false
     var hasShortage: Bool = false
-    var identifiers = PlacementIdentifiers(count: requests.count)
-    for request in requests {
+    var identifiers = PlacementIdentifiers(count: total)
+    var lastPlaced: Int?
+    for position in 0..<total {
       if shouldStop() { return }
+
+      let isListed = position < requests.count
+      guard isListed || lastPlaced == position - 1 else { return fail(group.name, times: total - position) }
+      let request =
+        isListed
+        ? requests[position] : PlacementRequest(.new, nameIndex: backlog.lowerBound + position - requests.count)
+
       let incumbent = incumbent(of: request)
       let vacated: [Int] = requirement.distinctProperties.isEmpty ? [] : slotsOfCopies(replacedBy: request, in: group)
       // What has failed once fails again, but for who may take the place that its predecessor leaves.
@@ -227,7 +245,7 @@ extension SchedulingRun {
       let avoided = request.avoidedNodes.compactMap { columns.slot(of: $0) }
       let sticky =
         requirement.prefersPreviousNode ? nodeWithData(for: request, of: group).flatMap(columns.slot(of:)) : nil
-      let explains = requests.count <= Self.explainedPlacements || metric == nil
+      let explains = total <= Self.explainedPlacements || metric == nil
       ranking.countForProperties(-1, on: vacated, columns)
       // The search for victims has dropped the nodes that were closed until now.
       if !vacated.isEmpty { preemption = nil }
@@ -310,6 +328,7 @@ extension SchedulingRun {
         stop(previous, previous.value.desiredTransition.reschedule == true ? .rescheduleRequested : .rescheduled)
       }
       place(placement, group: group, choice: choice)
+      lastPlaced = position
       claimCSIVolumes(of: group, index: request.nameIndex, slot: choice.slot)
       ranking.placed(choice, replacing: staysCounted ? nil : incumbent, use: use)
       preemption?.changed(choice.slot, ranking: ranking, use: use, stopped: ending)
@@ -358,9 +377,9 @@ extension SchedulingRun {
     failed[name] = metric
   }
 
-  private mutating func fail(_ group: String) {
-    failed[group]?.coalescedFailures += 1
-    queued[group, default: 0] += 1
+  private mutating func fail(_ group: String, times: Int = 1) {
+    failed[group]?.coalescedFailures += times
+    queued[group, default: 0] += times
   }
 
   /// What the predecessor still holds: its replacement can have that on the same node, after its release. An allocation

@@ -66,7 +66,7 @@ extension SchedulingRun {
   }
 
   private func hasTimer(forStepAt due: Timestamp, among new: [Evaluation]) -> Bool {
-    (new + state.evaluations(ofJob: key).map(\.value)).contains {
+    (new + state.pendingEvaluations(ofJob: key).map(\.value)).contains {
       $0.triggeredBy == .rollingUpdate && $0.status == .pending && $0.waitUntil == due && $0.id != evaluation.id
     }
   }

@@ -39,4 +39,6 @@ public struct SchedulingContext {
   let reservations: [Reservation]
   /// The same of its quota.
   let reservedQuota: [QuotaReservation]
+  /// Nil if the whole job has to be read.
+  var scope: EvaluationScope?
 }

@@ -11,6 +11,8 @@ struct SchedulingRun {
   /// The deployment to go by: the job's latest, unless that is a rollout's and has not begun.
   var latestDeployment: Deployment?
   let state: StateReader
+  /// Nil if the run reads the whole job.
+  let scope: EvaluationScope?
   let now: Timestamp
   /// Whether nobody waits for the result any more.
   let shouldStop: () -> Bool
@@ -63,11 +65,15 @@ struct SchedulingRun {
 
   var columns: NodeColumns { use.columns }
 
+  /// The job's allocations, without those of the instances that `scope` omits.
+  var allocationsInScope: [Shared<StoredAllocation>] { scope?.allocations ?? state.allocations(ofJob: key) }
+
   init(_ evaluation: Evaluation, in context: SchedulingContext, shouldStop: @escaping () -> Bool) {
     self.evaluation = evaluation
     self.shouldStop = shouldStop
     key = evaluation.jobKey
     state = context.cluster.state.reader
+    scope = context.scope
     now = context.cluster.now
     use = NodeUse(context.cluster.state.columns)
     reservations = context.reservations
@@ -75,7 +81,7 @@ struct SchedulingRun {
 
     job = state.job(key)?.spec
     latestDeployment = state.latestDeployment(ofJob: key)?.value
-    quota = job.flatMap { QuotaLedger($0.value, state, reserved: context.reservedQuota) }
+    quota = job.flatMap { QuotaLedger($0.value, state, reserved: context.reservedQuota, scope: context.scope) }
 
     plan.evaluationID = evaluation.id
     plan.namespace = key.namespace
@@ -84,8 +90,10 @@ struct SchedulingRun {
   }
 
   /// - Parameter columns: the nodes as they may be later, without what is reserved for other jobs.
-  init(probing evaluation: Evaluation, in cluster: ClusterSnapshot, on columns: NodeColumns) {
-    self.init(evaluation, in: SchedulingContext(cluster: cluster, reservations: [], reservedQuota: [])) { false }
+  init(probing evaluation: Evaluation, in cluster: ClusterSnapshot, scope: EvaluationScope?, on columns: NodeColumns) {
+    self.init(evaluation, in: SchedulingContext(cluster: cluster, reservations: [], reservedQuota: [], scope: scope)) {
+      false
+    }
     isProbe = true
     use = NodeUse(columns)
     quota = job.flatMap { QuotaLedger($0.value, state, reserved: [], withoutBatch: true) }
@@ -157,7 +165,7 @@ struct SchedulingRun {
   private mutating func loseStoppingAllocations() {
     let alreadyLost: Set<Identifier> = Set(plan.changes.lazy.filter { $0.clientStatus == .lost }.map(\.id))
 
-    for record in state.allocations(ofJob: key) where !record.value.isClientTerminal {
+    for record in allocationsInScope where !record.value.isClientTerminal {
       let id: Identifier = record.value.id
       guard record.value.isServerTerminal || stopped.contains(id), !alreadyLost.contains(id) else { continue }
       guard state.contact(withNode: record.value.nodeID) == .down, !isNeverGivenUp(record.value) else { continue }
@@ -256,6 +264,14 @@ struct SchedulingRun {
     }
   }
 
+  mutating func noteOmittedInstances() {
+    for (name, group) in scope?.groups ?? [:] {
+      for (node, count) in group.omittedByNode where count > 0 {
+        if let slot = columns.slot(of: node) { present.count(count, slot: slot, group: name) }
+      }
+    }
+  }
+
   // MARK: Metrics
 
   /// - Parameter slots: the nodes to count; nil for all.
@@ -322,9 +338,9 @@ struct SchedulingRun {
   private var obsoleteFollowUps: [Evaluation] {
     guard job?.value.isLongRunning == false else { return [] }
 
-    return state.evaluations(ofJob: key).compactMap { record in
+    return state.pendingEvaluations(ofJob: key).compactMap { record in
       var delayed: Evaluation = record.value
-      guard delayed.status == .pending, delayed.waitUntil != nil else { return nil }
+      guard delayed.waitUntil != nil else { return nil }
       guard delayed.triggeredBy == .allocReschedule || delayed.triggeredBy == .maxDisconnectTimeout else { return nil }
       guard delayed.id != evaluation.id, !neededFollowUps.contains(delayed.id) else { return nil }
 

@@ -75,7 +75,7 @@ struct ReplacementWatch {
         replacing.remove(key)
         continue
       }
-      if state.evaluations(ofJob: key).contains(where: \.value.isDueForWholeJob) { continue }
+      if state.pendingEvaluations(ofJob: key).contains(where: \.value.isDueForWholeJob) { continue }
 
       let evaluation: Evaluation = .init(of: job, because: .rollingUpdate, random: &random)
       var trialBits: RandomBits = random
@@ -101,5 +101,5 @@ struct ReplacementWatch {
 
 extension Evaluation {
   /// That of a node may look at this node alone.
-  fileprivate var isDueForWholeJob: Bool { status == .pending && waitUntil == nil && nodeID.isNone }
+  fileprivate var isDueForWholeJob: Bool { waitUntil == nil && nodeID.isNone }
 }

@@ -14,12 +14,15 @@ struct NodeFilter: Sendable {
   /// Where a disk of the job may fit in the place of an earlier disk, whatever is free.
   private var nodesWithOwnDisk: Set<Identifier> = []
 
-  init(_ stored: StoredJob, blocked evaluation: Evaluation, _ state: StateReader) {
+  init(_ stored: StoredJob, blocked evaluation: Evaluation, scope: EvaluationScope?, _ state: StateReader) {
     let job: Job = stored.spec.value
-    let allocations: [Shared<StoredAllocation>] = state.allocations(ofJob: stored.key)
+    let isNew = state.allocationsByJob[stored.key] == nil
+
+    // The scope of a service omits outgoing allocations.
+    let allocations = (job.type == .batch ? scope?.allocations : nil) ?? state.allocations(ofJob: stored.key)
 
     // It may be an earlier version that waits, while an update is held.
-    let versions: [Job] = allocations.isEmpty && !stored.isHeldByDependency ? [job] : stored.versions.map(\.spec.value)
+    let versions: [Job] = isNew && !stored.isHeldByDependency ? [job] : stored.versions.map(\.spec.value)
     datacenters = versions.allSatisfy { $0.datacenters == job.datacenters } ? job.datacenters : []
     pool = versions.allSatisfy { $0.nodePool == job.nodePool } ? job.nodePool ?? "" : ""
     highestVictim = versions.compactMap { PreemptionSwitch.scope(of: $0, state)?.highestVictim }.max()

@@ -19,6 +19,7 @@ public struct WaitQueue: Sendable {
   var shares: FairShare = .init(BatchQueueConfiguration())
   var running: RunningWork = .init()
   var vacancies: Vacancies = .init()
+  var instances: InstanceIndexes = .init()
   var book: ReservationBook = .init()
   /// Whether fair share or the holders of reservations may have changed since the parked jobs were ordered.
   var isOrderStale: Bool = true
@@ -121,7 +122,7 @@ public struct WaitQueue: Sendable {
   private func readyAttempt(of job: JobKey, _ state: StateReader) -> Attempt? {
     guard pending.firstReady != nil else { return nil }
 
-    let own: [Shared<Evaluation>] = state.evaluations(ofJob: job).filter {
+    let own: [Shared<Evaluation>] = state.pendingEvaluations(ofJob: job).filter {
       $0.value.nodeID.isNone && pending.isReady($0.value.id)
     }
     return own.min { $0.value.createIndex < $1.value.createIndex }.map { Attempt(evaluation: $0.value, cause: .ready) }
@@ -152,7 +153,8 @@ public struct WaitQueue: Sendable {
     guard result.plan.placements.isEmpty, result.evaluation.queuedCount > 0, let job = state.job(key) else {
       return .changed
     }
-    parked.sleep(key, until: conditions, filter: NodeFilter(job, blocked: result.evaluation, state))
+    let filter = NodeFilter(job, blocked: result.evaluation, scope: instances.scope(of: key, state), state)
+    parked.sleep(key, until: conditions, filter: filter)
     guard result.onlyRepeats(attempt.evaluation) else { return .changed }
 
     lastAttempt = nil

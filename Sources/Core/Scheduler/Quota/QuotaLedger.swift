@@ -23,7 +23,10 @@ struct QuotaLedger {
 
   /// Nil unless a quota limits the job.
   /// - Parameter withoutBatch: as if all batch work had ended.
-  init?(_ job: Job, _ state: StateReader, reserved: [QuotaReservation], withoutBatch: Bool = false) {
+  init?(
+    _ job: Job, _ state: StateReader, reserved: [QuotaReservation], scope: EvaluationScope? = nil,
+    withoutBatch: Bool = false
+  ) {
     guard let name = state.quotaName(of: job.namespace ?? "default"),
       let limit = state.quota(name)?.limit(in: job.region ?? "global")?.regionLimit
     else { return nil }
@@ -44,7 +47,7 @@ struct QuotaLedger {
     self.state = state
 
     guard !withoutBatch else { return }
-    for allocation in state.allocations(ofJob: JobKey(job.namespace ?? "default", job.id))
+    for allocation in scope?.allocations ?? state.allocations(ofJob: job.storedKey)
     where allocation.value.isServerTerminal {
       stopping.add(state.quotaCharge(of: allocation.value))
     }

@@ -58,6 +58,8 @@ struct GroupDecision: Sendable {
   /// Stay after all, because their replacements have failed.
   var cancelledMoves: [Shared<StoredAllocation>] = []
   var placements: [PlacementRequest] = []
+  /// The indexes of further new instances that are just like the last of `placements`. Few of them will fit, so they are not listed.
+  var backlog: Range<Int> = 0..<0
   /// Become unknown now: their node is not heard of.
   var unknown: [Shared<StoredAllocation>] = []
   /// Allocations on nodes that are not heard of, and when they are given up.

@@ -34,7 +34,7 @@ extension GroupReconciler {
     }
 
     // Those that are unknown are replaced by name, as many as the count has room for.
-    var occupied = kept.count
+    var occupied = kept.count + omitted
     var names = Set(kept.map(\.index))
     // Of two with one name the newer one is what a replacement goes on from.
     let order = disconnected.sorted {
@@ -94,21 +94,12 @@ extension GroupReconciler {
       decision.placements.append(request)
     }
     let ofCanaries = Set(canaries.map(\.index))
-    var ofNew = Set(kept.lazy.filter { isCurrent($0.allocation.value) }.map(\.index))
-    ofNew.formUnion(decision.inPlace.map { Int($0.value.nameIndex) })
-    ofNew.formUnion(decision.placements.filter { $0.otherVersion == nil }.map(\.nameIndex))
-    if missing > 0, !restores {
-      let taken = names.union(ofCanaries)
-      var index = 0
-      for _ in 0..<missing {
-        while taken.contains(index) { index += 1 }
-        decision.placements.append(PlacementRequest(.new, nameIndex: index))
-        ofNew.insert(index)
-        index += 1
-      }
-      decision.updates.place += UInt64(missing)
-    }
+    if missing > 0, !restores { placeNew(missing, besides: names.union(ofCanaries), into: &decision) }
     if needsCanaries {
+      var ofNew = Set(kept.lazy.filter { isCurrent($0.allocation.value) }.map(\.index))
+      ofNew.formUnion(decision.inPlace.map { Int($0.value.nameIndex) })
+      ofNew.formUnion(decision.placements.filter { $0.otherVersion == nil }.map(\.nameIndex))
+
       // Canaries bear the names of those that they will replace, and of nothing that has the new version already.
       let names = ofCanaries.union(ofNew)
       let missing = max((strategy?.canary ?? 0) - canaries.count, 0)
@@ -119,6 +110,22 @@ extension GroupReconciler {
       }
       decision.updates.canary += UInt64(missing)
     }
+  }
+
+  /// Requests the lowest indexes that are free.
+  private func placeNew(_ missing: Int, besides taken: Set<Int>, into decision: inout GroupDecision) {
+    let firstUnused = scope?.firstUnusedIndex ?? (taken.max() ?? -1) + 1
+    let gaps = (scope?.unsteadyIndexes ?? Array(0..<firstUnused)).filter { !taken.contains($0) }.prefix(missing)
+    var unused = firstUnused..<firstUnused + missing - gaps.count
+
+    // An instance with a disk may fit where the one before it does not.
+    if isBatch, scope != nil, state?.value.disks(ofJob: job.storedKey).isEmpty == true {
+      decision.backlog = unused.dropFirst()
+      unused = unused.prefix(1)
+    }
+
+    decision.placements += (Array(gaps) + unused).map { PlacementRequest(.new, nameIndex: $0) }
+    decision.updates.place += UInt64(missing)
   }
 
   var restoredVersions: RestoredVersions? { state.map { RestoredVersions(rollout, of: group, in: job, $0.value) } }

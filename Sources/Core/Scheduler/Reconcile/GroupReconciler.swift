@@ -28,6 +28,8 @@ struct GroupReconciler {
   var resizable: Set<Identifier> = []
   /// The allocations that `distinct_hosts` or `distinct_property` keeps from being updated in place.
   var crowded: Set<Identifier> = []
+  /// Nil if it is given all of the group's allocations.
+  var scope: EvaluationScope.Group?
 
   enum NodeCondition: Sendable {
     case available
@@ -67,6 +69,7 @@ struct GroupReconciler {
 
   var isBatch: Bool { job.type == .batch }
   var count: Int { max(group.count ?? 1, 0) }
+  var omitted: Int { scope?.omitted ?? 0 }
   var deploymentState: DeploymentState? { deployment?.taskGroups[group.name] }
   var isHalted: Bool { deployment?.status == .paused || deployment?.status == .failed }
 
@@ -77,6 +80,7 @@ struct GroupReconciler {
 
   func decide(_ allocations: [Shared<StoredAllocation>]) -> GroupDecision {
     var decision = GroupDecision(name: group.name, groupIndex: groupIndex)
+    decision.updates.ignore = UInt64(omitted)
     let resumption: Resumption = .init(allocations, for: self)
     let successors: Successors = .init(allocations)
     var (kept, canaries) = sort(resumption.others, successors, into: &decision)
@@ -88,9 +92,10 @@ struct GroupReconciler {
     yieldNames(&kept, into: &decision)
     keepOneCopyOfEachInstance(&kept, into: &decision)
     let needsCanaries = needsCanaries(kept)
-    reduce(&kept, to: wantedCount(needsCanaries: needsCanaries), into: &decision)
+    reduce(&kept, to: wantedCount(needsCanaries: needsCanaries) - omitted, into: &decision)
     keepOneCopyOfEachCanary(&canaries, into: &decision)
     let versions = isHalted || needsCanaries ? restoredVersions : nil
+    assert(versions == nil || scope == nil)
     if let versions { holdInstancesWithData(&kept, versions, into: &decision) }
     decision.waits = kept.compactMap(waitReason) + canaries.compactMap(waitReason)
     update(kept, needsCanaries: needsCanaries, into: &decision)

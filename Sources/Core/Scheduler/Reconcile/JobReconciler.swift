@@ -25,6 +25,8 @@ struct JobReconciler {
   var heldGroups: Set<String> = []
   /// The allocations that `distinct_hosts` or `distinct_property` keeps from being updated in place.
   var crowded: Set<Identifier> = []
+  /// Nil if `allocations` has all of the job's.
+  var scope: EvaluationScope?
 
   struct Decision {
     var groups: [GroupDecision] = []
@@ -70,7 +72,7 @@ struct JobReconciler {
       let reconciler = GroupReconciler(
         job: job, group: group, groupIndex: index, now: now, deployment: current, supersededDeployment: superseded,
         isReturn: isReturn, nodeCondition: nodeCondition, stillSuits: stillSuits, score: score,
-        state: state, rollout: rollout, resizable: resizable, crowded: crowded)
+        state: state, rollout: rollout, resizable: resizable, crowded: crowded, scope: scope?.groups[group.name])
       decision.groups.append(reconciler.decide(own))
     }
     for name in byGroup.keys.sorted() {

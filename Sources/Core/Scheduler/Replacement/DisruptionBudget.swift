@@ -58,16 +58,20 @@ package struct DisruptionBudget {
   ///   - all: the group's allocations, standbys included, without those that a plan in the making stops.
   ///   - asking: those that the caller wants to stop. What was granted to them earlier is asked for again.
   ///   - starting: the instances that a plan in the making tries to place.
+  ///   - omitted: how many further instances are available, whose allocations are not in `all`.
   package init(
     for purpose: Purpose, in group: TaskGroup, of job: Job, _ all: [Shared<StoredAllocation>], asking: Set<Identifier>,
-    starting: Int = 0, _ state: StateReader
+    starting: Int = 0, omitted: Int = 0, _ state: StateReader
   ) {
     let healthCheck: String? = purpose == .update ? group.update?.healthCheck : group.migrate?.healthCheck
     let prepared: Set<Identifier> = .init(
       all.lazy.map(\.value).filter { $0.isStandby && !$0.isTerminal }.map(\.previousAllocation))
     var copies: [Instance: Member] = [:]
 
-    headcount = Headcount(of: group, in: job, all, starting: starting, state)
+    headcount = Headcount(of: group, in: job, all, starting: starting, omitted: omitted, state)
+    tally.serving = omitted
+    tally.available = omitted
+
     for record in headcount.live {
       let availability: Availability = .init(of: record.value, ignoresChecks: healthCheck == "task_states", state)
       var member: Member = .init(allocation: record, availability: availability)

@@ -16,7 +16,11 @@ struct Headcount {
   /// - Parameters:
   ///   - all: the group's allocations.
   ///   - starting: on how many nodes a plan in the making places a system job.
-  init(of group: TaskGroup, in job: Job, _ all: [Shared<StoredAllocation>], starting: Int, _ state: StateReader) {
+  ///   - omitted: as for `DisruptionBudget`.
+  init(
+    of group: TaskGroup, in job: Job, _ all: [Shared<StoredAllocation>], starting: Int, omitted: Int,
+    _ state: StateReader
+  ) {
     let own: [Shared<StoredAllocation>] = all.filter {
       !$0.value.isTerminal && !$0.value.isStandby && $0.value.job.value.createIndex == job.createIndex
     }
@@ -37,9 +41,7 @@ struct Headcount {
     // A canary runs beside the count.
     live = own.filter { $0.value.deploymentStatus?.canary != true }
     let present: Set<Instance> = Set(live.map { Instance($0.value) })
-
-    // A count that was raised together with a version that has not started is not wanted yet.
-    desired = min(group.count ?? 1, live.map { $0.value.group?.count ?? 1 }.max() ?? .max)
+    let presentCount = present.count + omitted
 
     let failures: [Shared<StoredAllocation>] = all.filter {
       $0.value.isUnreplacedService && !present.contains(Instance($0.value))
@@ -49,14 +51,19 @@ struct Headcount {
     // Every missing instance is being restored, so each counts unless it fits nowhere.
     let delayed: Int = failures.count { state.evaluation($0.value.followupEvalID)?.value.status == .pending }
 
+    // A count that was raised together with a version that has not started is not wanted yet. But if that version fails, the
+    // added instances are placed with the proven one, and outnumber its count.
+    let runningCount = live.map { $0.value.group?.count ?? 1 }.max() ?? .max
+    desired = min(group.count ?? 1, max(runningCount, presentCount + delayed))
+
     let queued: Int = state.job(JobKey(job.namespace ?? "default", job.id))?.queued[group.name] ?? 0
-    let unplaceable: Int = max(min(queued, desired - present.count - delayed), 0)
+    let unplaceable: Int = max(min(queued, desired - presentCount - delayed), 0)
     var placeable = desired - unplaceable
 
     // The instances that a higher count adds wait for the promotion.
     if state.currentDeployment(ofJob: job.storedKey)?.taskGroups[group.name]?.awaitsPromotion == true {
       let established = Rollout(of: group, in: job, among: all, state).establishedCount
-      placeable = min(placeable, max(established, present.count + delayed))
+      placeable = min(placeable, max(established, presentCount + delayed))
     }
     expected = placeable
   }

@@ -9,7 +9,7 @@ extension SchedulingRun {
   mutating func holdBackReplacements() {
     guard features.knowsReplacements, let job = job?.value, !job.runsOnEveryNode else { return }
 
-    let all: [Shared<StoredAllocation>] = state.allocations(ofJob: key)
+    let all: [Shared<StoredAllocation>] = allocationsInScope
     let awaited: [StoredAllocation] = all.lazy.map(\.value).filter(isStillStopping)
     let stopping: [Instance: [StoredAllocation]] = Dictionary(grouping: awaited) { Instance($0) }
 

@@ -18,12 +18,13 @@ extension SchedulingRun {
   ) -> DisruptionBudget {
     let isLimited: Bool = replacements.contains { $0.maxParallel != nil }
     let own: [Shared<StoredAllocation>] =
-      (isLimited ? state.allocations(ofJob: key) : []).filter {
+      (isLimited ? allocationsInScope : []).filter {
         $0.value.groupName == group.name && !stopped.contains($0.value.id) && !isIgnored($0.value)
       }
     let budget: DisruptionBudget = .init(
       for: replacements.contains { $0.cause == .update } ? .update : .move, in: group, of: job, own,
-      asking: Set(replacements.map(\.old.value.id)), starting: starting, state)
+      asking: Set(replacements.map(\.old.value.id)), starting: starting,
+      omitted: scope?.groups[group.name]?.omitted ?? 0, state)
 
     // What does not ask goes first, then what is down. Of the others, what has begun is finished before more begins.
     func rank(_ replacement: Replacement) -> (Int, Int, Int, UInt32, Identifier, Identifier) {

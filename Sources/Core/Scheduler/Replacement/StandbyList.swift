@@ -25,7 +25,7 @@ extension SchedulingRun {
   /// Lists the job's standbys, and stops those that can never begin.
   /// - Returns: its other allocations.
   mutating func listStandbys() -> [Shared<StoredAllocation>] {
-    let all: [Shared<StoredAllocation>] = state.allocations(ofJob: key)
+    let all: [Shared<StoredAllocation>] = allocationsInScope
     notePresent(all)
     guard all.contains(where: \.value.isStandby) else { return all }
 

@@ -57,9 +57,10 @@ struct ReservationBook: Sendable {
 extension WaitQueue {
   /// What the scheduler has to know to evaluate a job. The leader and every dry run ask here.
   public mutating func context(for key: JobKey, in cluster: ClusterSnapshot) -> SchedulingContext {
+    let scope = instances.scope(of: key, cluster.state.reader)
     let isContested: Bool = !parked.isEmpty || !vacancies.isEmpty
     guard isContested, let job = cluster.state.reader.job(key), !job.isStopped else {
-      return SchedulingContext(cluster: cluster, reservations: [], reservedQuota: [])
+      return SchedulingContext(cluster: cluster, reservations: [], reservedQuota: [], scope: scope)
     }
 
     updateOrder(in: cluster)
@@ -67,7 +68,8 @@ extension WaitQueue {
     return SchedulingContext(
       cluster: cluster,
       reservations: ofVacancies + reservations(aheadOf: job, in: cluster),
-      reservedQuota: reservedQuota(against: job, in: cluster))
+      reservedQuota: reservedQuota(against: job, in: cluster),
+      scope: scope)
   }
 
   /// Counts a new allocation against the holders that it passes.
@@ -171,13 +173,14 @@ extension WaitQueue {
   private func canExpectCapacity(_ job: Job) -> Bool { !running.byID.isEmpty || job.gang == true }
 
   /// For the head of a class; nil if that can have no reservation.
-  private func search(for id: ParkedJobs.ClassID, in cluster: ClusterSnapshot) -> ReservationSearch? {
+  private mutating func search(for id: ParkedJobs.ClassID, in cluster: ClusterSnapshot) -> ReservationSearch? {
     guard let entry = parked.classes[id], entry.key.hasPosition, let head = entry.jobs.lowest,
       let job = cluster.state.reader.job(head.key.job), cluster.state.reader.reachedLimit(of: job.spec.value) == nil,
       let evaluation = cluster.state.reader.evaluation(head.value)
     else { return nil }
     return ReservationSearch(
-      evaluation: evaluation.value, job: job, filter: entry.filter, running: running, cluster: cluster)
+      evaluation: evaluation.value, job: job, filter: entry.filter, running: running, cluster: cluster,
+      scope: instances.scope(of: job.key, cluster.state.reader))
   }
 
   /// How the head of a class would be placed if all batch work had ended; nil if it would not.

@@ -22,6 +22,7 @@ struct ReservationSearch {
   let filter: NodeFilter
   let running: RunningWork
   let cluster: ClusterSnapshot
+  let scope: EvaluationScope?
 
   private var victims: PreemptionScope? { PreemptionSwitch.scope(of: job.spec.value, cluster.state.reader) }
 
@@ -141,7 +142,7 @@ struct ReservationSearch {
   }
 
   private func probe(_ columns: NodeColumns) -> Probe? {
-    var run: SchedulingRun = .init(probing: evaluation, in: cluster, on: columns)
+    var run: SchedulingRun = .init(probing: evaluation, in: cluster, scope: scope, on: columns)
     // The same bits choose the same of equal nodes each time.
     var random: RandomBits = .init(seed: job.spec.value.createIndex ?? 0)
     let plan: PlanResult = run.decide(random: &random).plan
