@@ -19,6 +19,9 @@ struct Cluster {
   /// The newest evaluation's result.
   var last: SchedulingResult?
 
+  /// If a test sets it, it is kept current as the leader's is.
+  var queue: WaitQueue?
+
   init(seed: UInt64 = 1) { random = RandomBits(seed: seed) }
 
   var reader: StateReader { state.reader }
@@ -38,7 +41,24 @@ struct Cluster {
   @discardableResult
   mutating func apply(_ entry: LogEntry) throws(StateError) -> Changes {
     index += 1
-    return try state.apply(entry, index: index, time: now).get()
+    let changes = try state.apply(entry, index: index, time: now).get()
+    queue?.note(changes, state.reader, state.columns)
+    return changes
+  }
+
+  /// Removes every allocation that has ended.
+  mutating func collectAllocations() throws(StateError) {
+    var reaping = Reaping()
+    reaping.allocations = reader.allocations.filter(\.value.value.isClientTerminal).map(\.key)
+    try apply(.reaping(reaping))
+  }
+
+  /// Replaces the state with what a snapshot of it holds.
+  mutating func restart() throws {
+    var encoder = StateEncoder(reader)
+    var decoder = StateDecoder()
+    while let piece = encoder.next() { try decoder.add(piece) }
+    state = try decoder.finish()
   }
 
   // MARK: Nodes

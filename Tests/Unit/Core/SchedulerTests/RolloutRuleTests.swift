@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import State
 import Testing
@@ -60,6 +61,72 @@ import Testing
     for allocation in web.live { try crash(allocation, in: &web) }
     #expect(web.releases == (hasData ? ["b", "a"] : ["b", "a", "a"]))
     #expect(try web.evaluate().waits["web"].map(\.code) == (hasData ? [.notRescheduled] : []))
+  }
+
+  @Test func anInstanceKeepsItsLastAvailableVersionWhenItsAllocationsAreCollected() throws {
+    var web = try ServingCluster(ServingCluster.job("a"), nodes: 1)
+    try web.run(ServingCluster.job("b"))
+    try web.prepare()
+    try web.step()
+    try web.cluster.setDeployment(of: "web", .failed)
+
+    try web.cluster.setStatus(identifier(1), .down)
+    try web.evaluate()
+    try web.cluster.collectAllocations()
+    try web.cluster.restart()
+    #expect(web.cluster.allocations("web").isEmpty)
+
+    try web.addNode(2)
+    try web.evaluate()
+    #expect(web.releases == ["b", "a"])
+
+    try web.run(ServingCluster.job("c"))
+    try web.settle()
+    #expect(web.stored?.lastAvailableVersions.isEmpty == true)
+  }
+
+  @Test func aNodeThatWasLeftOutReturnsToTheProvenVersionToo() throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    let sick = web.live[0]
+    try web.report(sick, passes: false)
+    try web.run(ServingCluster.job("b", type: .system))
+    try web.prepare()
+    try web.cluster.setDeployment(of: "web", .failed)
+
+    let trial = try #require(web.live.first { $0.nodeID == sick.nodeID })
+    #expect(trial.version == 1 && trial.deploymentID.isNone)
+    try web.report(trial)
+    try crash(trial, in: &web)
+    #expect(web.live.filter { $0.nodeID == sick.nodeID }.map(\.version) == [0])
+  }
+
+  @Test func theInstancesThatAFailedVersionHasAddedCountInTheBudget() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 2))
+    try web.run(ServingCluster.job("b", count: 4))
+    try web.cluster.setDeployment(of: "web", .failed)
+    for allocation in web.live.suffix(2) { try crash(allocation, in: &web) }
+    try web.settle()
+    #expect(web.releases == ["a", "a", "a", "a"])
+
+    try web.report(web.live[3], passes: false)
+    let step = RestartStep(of: try #require(web.stored), among: [web.live[0].id], size: 1, web.cluster.reader)
+    #expect(step.batch.isEmpty)
+  }
+
+  @Test(arguments: [0, 2]) func scalingDownOntoASickInstanceGetsAWarning(sick: Int) throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 3))
+    try web.report(web.live[sick], passes: false)
+
+    let warnings = ServingCluster.job("a", count: 1).outageWarnings(in: web.cluster.reader)
+    #expect(warnings.map { $0.contains(web.live[0].id.description.prefix(8)) } == (sick == 0 ? [true] : []))
+  }
+
+  @Test func aRenamedGroupGetsAWarning() throws {
+    let web = try ServingCluster(ServingCluster.job("a"))
+    let renamed = ServingCluster.job("a") { $0.taskGroups[0].name = "front" }
+
+    #expect(renamed.outageWarnings(in: web.cluster.reader).map { $0.contains("stop at once") } == [true])
+    #expect(ServingCluster.job("b").outageWarnings(in: web.cluster.reader).isEmpty)
   }
 
   @Test func aFailedScalingForbidsNothing() throws {

@@ -84,8 +84,7 @@ import Testing
   }
 
   private var avoided: [SourceChange] {
-    let group = cluster.reader.allocation(ids[0])?.value.groupName ?? ""
-    return TemplateHalts.changesToAvoid(inGroup: group, of: JobKey("default", "web"), in: cluster.reader)
+    TemplateHalts.changesToAvoid(inGroup: "web", of: JobKey("default", "web"), in: cluster.reader)
   }
 
   private mutating func revert(_ index: Int, request: UInt64) throws {
@@ -146,7 +145,46 @@ import Testing
     try report(1) { [change] in $0.taken = change }
     _ = try decide()
     try cluster.report(ids[1], .complete)
+    try cluster.collectAllocations()
     #expect(avoided.isEmpty)
+  }
+
+  private static func reachFormat6(in cluster: inout Cluster) throws {
+    var entry = TemplateOrders()
+    entry.keepsDecisions = true
+    try cluster.apply(.templateOrders(entry))
+  }
+
+  @Test mutating func aHaltOutlastsAllAllocationsButNotAStop() throws {
+    try Self.reachFormat6(in: &cluster)
+    try revert(0, request: 2)
+    _ = try decide()
+
+    for id in ids { try cluster.report(id, .lost) }
+    try cluster.collectAllocations()
+    try cluster.restart()
+    #expect(avoided == change)
+
+    try cluster.stop("web")
+    #expect(avoided.isEmpty)
+  }
+
+  @Test mutating func serversAgreeInFormat6WhicheverOfThemHasRestartedBefore() throws {
+    for index in 0..<3 { try revert(index, request: 2) }
+    _ = try decide()
+    try cluster.restart()
+    #expect(cluster.reader.logFormat < 6)
+    #expect(cluster.reader.job(JobKey("default", "web"))?.valueRollouts.map(\.status) == [.halted])
+
+    for id in ids { try cluster.report(id, .lost) }
+    try cluster.collectAllocations()
+    var restarted = cluster
+    try restarted.restart()
+    #expect(restarted.state.digest == cluster.state.digest)
+
+    try Self.reachFormat6(in: &cluster)
+    try Self.reachFormat6(in: &restarted)
+    #expect(restarted.state.digest == cluster.state.digest)
   }
 
   @Test mutating func everyViewNamesTheHaltThatHoldsUpADrain() throws {

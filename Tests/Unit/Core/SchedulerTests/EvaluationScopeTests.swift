@@ -1,0 +1,117 @@
+import Codec
+import Model
+import State
+import Testing
+
+@testable import Scheduler
+
+@Suite struct EvaluationScopeTests {
+  private let key = JobKey("default", "web")
+
+  /// Evaluates the job with its scope and without, and applies the plan.
+  @discardableResult private func evaluate(_ cluster: inout Cluster) throws -> EvaluationScope? {
+    let job = try #require(cluster.reader.job(key)).spec.value
+    let snapshot = ClusterSnapshot(cluster.state, now: cluster.now, features: ServingCluster.features)
+    let scope = cluster.queue?.context(for: key, in: snapshot).scope
+    let evaluation = Evaluation(of: job, because: .rollingUpdate, random: &cluster.random)
+    let seed = cluster.random.next()
+
+    let results = [scope, nil].map { scope in
+      let context = SchedulingContext(cluster: snapshot, reservations: [], reservedQuota: [], scope: scope)
+      var run = SchedulingRun(evaluation, in: context) { false }
+      var random = RandomBits(seed: seed)
+      return run.decide(random: &random)
+    }
+    try #require(results[0].plan == results[1].plan)
+    try #require(results[0].annotations == results[1].annotations)
+    try #require(results[0].waits["web"].map(\.code) == results[1].waits["web"].map(\.code))
+
+    try cluster.apply(.planResult(results[0].plan))
+    return scope
+  }
+
+  /// Six instances of the batch job fit on three nodes.
+  private func job(_ release: String, type: JobType, count: Int, step: Int = 1) -> Job {
+    ServingCluster.job(release, type: type, count: count) { job in
+      job.update?.maxParallel = step
+      guard type == .batch else { return }
+
+      let cpu = Int(makeNode(1).nodeResources?.cpu.cpuShares ?? 0) * 2 / 5
+      job.update = nil
+      job.editTask { $0.resources?.cpu = cpu }
+    }
+  }
+
+  private func start(_ type: JobType, count: Int, step: Int = 1) throws -> ServingCluster {
+    var web = try ServingCluster(job("a", type: type, count: count))
+    web.cluster.queue = WaitQueue(web.cluster.state)
+    if type == .service { try web.run(job("b", type: type, count: count, step: step)) }
+    return web
+  }
+
+  /// Has the node report what it was last told to do.
+  private func advance(_ allocation: StoredAllocation, in web: inout ServingCluster) throws {
+    if allocation.isServerTerminal || allocation.job.value.type == .batch {
+      try web.cluster.report(allocation.id, .complete)
+    } else if allocation.isStandby {
+      try web.report(allocation) {
+        $0.clientStatus = .pending
+        $0.condition?.preparation = .ready
+      }
+    } else {
+      try web.report(allocation, healthy: true)
+    }
+  }
+
+  private func unfinished(_ web: ServingCluster) -> [StoredAllocation] {
+    web.cluster.allocations("web").filter { !$0.isClientTerminal }
+  }
+
+  @Test(arguments: [JobType.service, .batch]) func anEvaluationReadsAFewInstancesAndTheIndexEndsWithTheWork(
+    type: JobType
+  ) throws {
+    var web = try start(type, count: 14)
+
+    var sizes: [Int] = []
+    while let scope = try evaluate(&web.cluster), sizes.count < 100 {
+      sizes.append(Set(scope.allocations.map(\.value.nameIndex)).count)
+      for allocation in unfinished(web) { try advance(allocation, in: &web) }
+    }
+    #expect(try #require(sizes.max()) <= 4)
+    #expect(web.cluster.queue?.instances.isEmpty == true)
+  }
+
+  @Test(arguments: [JobType.service, .batch], 1...UInt64(50)) func aScopeChangesNoPlan(type: JobType, seed: UInt64)
+    throws
+  {
+    var random = RandomBits(seed: seed)
+    let count = type == .batch ? 40 : 12
+    var web = try start(type, count: count, step: Int.random(in: 1...3, using: &random))
+    var omitted = try evaluate(&web.cluster)?.groups["web"]?.omitted ?? 0
+
+    for round in 0..<40 {
+      guard let chosen = unfinished(web).randomElement(using: &random) else { break }
+
+      switch Int.random(in: 0..<20, using: &random) {
+      case 0: try web.cluster.report(chosen.id, .failed)
+      case 1: try web.report(chosen, passes: false)
+      case 2: try web.cluster.setStatus(chosen.nodeID, .down)
+      case 3: try web.cluster.setStatus(chosen.nodeID, .initializing)
+      case 4, 5, 6: for node in 1...3 { try web.cluster.setStatus(identifier(UInt64(node)), .ready) }
+      case 7: try web.cluster.transition([chosen.id]) { $0.migrate = true }
+      case 8: try web.move([chosen.id])
+      case 9: try web.run(job("\(round % 2)", type: type, count: count + Int.random(in: -3...3, using: &random)))
+      case 10:
+        var reaping = Reaping()
+        reaping.allocations = web.cluster.allocations("web").filter(\.isClientTerminal).suffix(3).map(\.id)
+        try web.cluster.apply(.reaping(reaping))
+      default:
+        for allocation in unfinished(web) where Bool.random(using: &random) { try advance(allocation, in: &web) }
+      }
+
+      web.cluster.now = web.cluster.now + .seconds(10)
+      omitted += try evaluate(&web.cluster)?.groups["web"]?.omitted ?? 0
+    }
+    #expect(omitted > 0)
+  }
+}
