@@ -173,6 +173,9 @@ struct InstanceIndex: Sendable {
   private func waitsForItsStep(_ allocation: StoredAllocation, in group: TaskGroup) -> Bool {
     let job = job.value
 
+    // The move of a volume needs a standby for each of its users.
+    guard allocation.group?.volumes.isEmpty == true else { return false }
+
     // The search for victims has to recognize the job's own allocations of a lower priority.
     guard allocation.awaitsRollout(of: job), allocation.priority >= job.effectivePriority else { return false }
     return UpdateEffect.needsReplacement(allocation, toRun: group, of: job)

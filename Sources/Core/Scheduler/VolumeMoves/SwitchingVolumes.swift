@@ -12,7 +12,10 @@ extension Shortage {
       guard volume.namespace == job.namespace ?? "default", requests.contains(where: { $0.names(volume) }) else {
         return false
       }
-      return volume.move.map { $0.phase != .copying && $0.phase != .waiting } ?? state.isMissing(volume)
+      guard volume.move != nil else { return state.isMissing(volume) }
+
+      // The phase does not tell: a move lasts until the other node has deleted its copy, and that node may be down.
+      return state.node(volume.nodeID)?.value.hostVolumes[volume.name]?.access == nil
     }
   }
 }

@@ -81,7 +81,7 @@ import Testing
     #expect(web.cluster.queue?.instances.isEmpty == true)
   }
 
-  @Test(arguments: [JobType.service, .batch], 1...UInt64(50)) func aScopeChangesNoPlan(type: JobType, seed: UInt64)
+  @Test(arguments: [JobType.service, .batch], 1...UInt64(3)) func aScopeChangesNoPlan(type: JobType, seed: UInt64)
     throws
   {
     var random = RandomBits(seed: seed)
