@@ -152,13 +152,14 @@ extension StoredAllocation {
   /// What it holds back. After a reboot only its order tells.
   fileprivate var heldChanges: [SourceChange] { templates.waiting + (wasHalted ? templateOrder?.changes ?? [] : []) }
 
-  var hasNewValueSinceHalt: Bool { wasHalted && templateOrder?.request != templates.request }
+  var hasAskedSinceHalt: Bool { wasHalted && templateOrder?.request != templates.request }
 
   /// It says that nothing is left to roll out. After a reboot it says nothing at all, which is no withdrawal.
   var hasWithdrawnFromHalt: Bool {
     guard wasHalted, !isTerminal, let status = condition.templates, status.waiting.isEmpty else { return false }
 
-    let isTryingHaltedValue: Bool = status.phase != .idle && haltOrder?.changes.allSatisfy(status.taken.has) == true
+    // Its node may try the value by itself also after the order has changed from halt to wait.
+    let isTryingHaltedValue: Bool = status.phase != .idle && templateOrder?.changes.allSatisfy(status.taken.has) == true
     return !isTryingHaltedValue && !hasOvercomeHalt
   }
 

@@ -69,7 +69,12 @@ public struct TemplateTurns {
     // The old value may be back, so that nothing is left to roll out.
     let withdrawn: [StoredAllocation] = all.filter(\.hasWithdrawnFromHalt)
     entry.orders += withdrawn.map { $0.order(.wait) }
-    if !withdrawn.isEmpty || candidates.contains(where: \.hasNewValueSinceHalt) {
+
+    // After a failed retry or a reboot, an allocation asks again for the same value.
+    let hasOtherValue = candidates.contains {
+      $0.hasAskedSinceHalt && !$0.templates.waiting.allSatisfy(($0.templateOrder?.changes ?? []).has)
+    }
+    if !withdrawn.isEmpty || hasOtherValue {
       entry.rescheduling.allocations += unreplaced.map(\.id)
     }
 
@@ -79,7 +84,7 @@ public struct TemplateTurns {
         entry.note(allocation.templates.waiting, of: allocation, isDown: provesNothingByFailing(allocation))
         entry.orders.append(allocation.order(.take))
         budget.charge(allocation.id)
-      } else if allocation.wasHalted, allocation.hasNewValueSinceHalt || allocation.isInTemplateHalt {
+      } else if allocation.wasHalted, allocation.hasAskedSinceHalt || allocation.isInTemplateHalt {
         entry.orders.append(allocation.order(.wait))
       }
     }
