@@ -69,7 +69,8 @@ struct InvariantCheck {
       if allocation.value.deploymentStatus?.canary == true { continue }
       // One whose node is not heard of has a stand-in of the same name.
       if allocation.value.clientStatus == .unknown { continue }
-      check(seen.insert(allocation.value.name).inserted, "two allocations are \(allocation.value.name)")
+      let role = allocation.value.isStandby ? "standby of " : ""
+      check(seen.insert(role + allocation.value.name).inserted, "two allocations are \(allocation.value.name)")
     }
   }
 
@@ -141,8 +142,11 @@ struct InvariantCheck {
           things += grant.cores.map { "core \($0)" }
           things += grant.instances.filter { !shared.contains($0.id) }.map { "device \($0.group) \($0.id)" }
         }
-        things += allocation.volumeClaims.filter {
-          after.reader.node(node).map(\.value).map($0.excludesWriters) == true
+        // A volume that is moving here is a dynamic one, although the node does not list it yet.
+        let awaited = after.reader.awaitedVolumes(of: allocation).map(\.name)
+        things += allocation.volumeClaims.filter { claim in
+          if awaited.contains(claim.volume.text) { return claim.isSingleWriter }
+          return after.reader.node(node).map(\.value).map(claim.excludesWriters) == true
         }.map { "volume \($0.volume)" }
         for thing in things {
           for other in owners[thing] ?? [] {
