@@ -247,16 +247,18 @@ import Testing
 
       // The node has no capacity for both jobs.
       let node = try await agent.get("/v1/nodes?resources=true").arrayValue?.first
-      let diskMB = try #require(node?["NodeResources"]?["Disk"]?["DiskMB"]?.intValue)
-      let disk = "ephemeral_disk { size = \(diskMB / 2 + 1) }\n"
+      let memory = try #require(node?["NodeResources"]?["Memory"]?["MemoryMB"]?.intValue)
       let steps: [(name: String, obstacle: String, status: Int32)] = [
         ("old", "", 0), ("new", Self.nowhere, 2), ("new", dependency, 2), ("new", "", 0),
       ]
       for (name, obstacle, status) in steps {
-        try agent.scratch.write("site/db.hcl", Self.service(name, group: obstacle + disk + volume))
+        let group = Self.quick + obstacle + volume
+        let job = shellJob(name, script: "exec sleep 600", group: group, memory: Int(memory) / 2 + 1)
+        try agent.scratch.write("site/db.hcl", job)
         let outcome = try await agent.serai("apply", "-prune", site)
         #expect(
           outcome.code == status && outcome.errors.contains("\"old\" is not pruned") == (status != 0), "\(outcome)")
+        #expect(!outcome.errors.contains("Printed("), "\(outcome)")
       }
 
       let stopped = try await agent.get("/v1/job/old")["JobModifyIndex"]?.intValue

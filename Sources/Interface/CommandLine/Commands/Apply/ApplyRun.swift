@@ -243,7 +243,7 @@ struct ApplyRun {
       let hasFailed = fresh.plan?.waitReasons.values.contains(.dependencyFailed) == true
       guard !hasFailed, others.contains(where: { $0.status == .running }) else {
         throw CommandFailure(
-          "Job \"\(planned.job.id)\" is not registered: \(Printed(message: fresh.plan?.warnings ?? ""))",
+          "Job \"\(planned.job.id)\" is not registered: \(Printed(message: fresh.plan?.warnings ?? ""))" as Printed,
           status: hasFailed ? JobExitStatus.failed : JobExitStatus.blocked)
       }
 
