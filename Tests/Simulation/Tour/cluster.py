@@ -34,6 +34,7 @@ class Cluster:
         self.servers: list[Machine] = [Machine(f"server{n}", 1 + n, program, folder) for n in range(SERVERS)]
         self.nodes: list[Machine] = [Machine(f"node{n}", 10 + n, program, folder) for n in range(shape["Nodes"])]
         self._disks: Path = folder / "disks"
+        self.volume: str | None = None
         self._last_leader: Machine | None = None
 
     def start(self, steps: list[Record]) -> None:
@@ -60,6 +61,8 @@ class Cluster:
             if number not in late:
                 node.power_on()
         self.require("the nodes are ready", lambda: all(self._is_ready(node) for node in self.nodes if node.is_running))
+        if any(step["Action"] == "moveVolume" for step in steps):
+            self._create_volume()
 
     def machines_of(self, step: Record) -> list[Machine]:
         """The step's node, or else all servers."""
@@ -120,6 +123,16 @@ class Cluster:
 
         voters = [server for server in api.get("operator/raft/configuration")["Servers"] if server["Voter"]]
         return len(voters) == SERVERS
+
+    def _create_volume(self) -> None:
+        """Every task looks for the marker, so a volume that has lost its data fails the round."""
+        capability = {"AccessMode": "single-node-multi-writer", "AttachmentMode": "file-system"}
+        wanted = {"Name": "movable", "PluginID": "mkdir", "RequestedCapabilities": [capability]}
+        wanted["NodeID"] = self.registration(self.nodes[0])["ID"]
+
+        volume = API(self.leader().address, PATIENCE_SECONDS).put("volume/host/create", {"Volume": wanted})["Volume"]
+        (self.nodes[0].disk / "host_volumes" / volume["ID"] / "marker").touch()
+        self.volume = volume["ID"]
 
     def _is_ready(self, node: Machine) -> bool:
         return bool(self.registration(node)["Status"] == "ready")

@@ -25,7 +25,7 @@ class Observer:
         self.stalls: int = 0
         self._cluster: Cluster = cluster
         self._history: History = history
-        self._reader: ViewReader = ViewReader(has_health=not cluster.is_nomad)
+        self._reader: ViewReader = ViewReader(has_health=not cluster.is_nomad, volume=cluster.volume)
         self._lock: threading.Lock = threading.Lock()
         self._last_reading: Record = {}
         self._term: str | None = None

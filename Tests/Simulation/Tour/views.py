@@ -10,7 +10,8 @@ REVISION_ATTRIBUTE: str = "${node.unique.name}"
 class ViewReader:
     """Asks for the lists each time, and for a whole job or allocation only when it has changed."""
 
-    def __init__(self, has_health: bool) -> None:
+    def __init__(self, has_health: bool, volume: str | None) -> None:
+        self._volume: str | None = volume
         self._has_health: bool = has_health
         self._details: dict[tuple[str, int], Record] = {}
 
@@ -29,7 +30,19 @@ class ViewReader:
             view["Allocations"] = [_allocation(each, self._detail(api, "allocation", each)) for each in _of(job, allocations)]
             view["Deployments"] = [_deployment(each) for each in _of(job, deployments)]
             views.append(view)
-        return {"Nodes": sorted(map(_node, nodes), key=lambda node: node["Number"]), "Jobs": views, "Value": value}
+
+        whole = {"Nodes": sorted(map(_node, nodes), key=lambda node: node["Number"]), "Jobs": views, "Value": value}
+        return whole | {"VolumeNode": self._volume_node(api, nodes)}
+
+    def _volume_node(self, api: API, nodes: list[Record]) -> int | None:
+        """The node on which jobs can have the dynamic volume."""
+        if self._volume is None:
+            return None
+
+        volume = api.get(f"volume/host/{self._volume}")
+        if volume["State"] != "ready" or (volume.get("Move") or {}).get("Phase") == "switching":
+            return None
+        return next((_node_number(node["Name"]) for node in nodes if node["ID"] == volume["NodeID"]), None)
 
     def _detail(self, api: API, kind: str, stub: Record) -> Record:
         key = (stub["ID"], stub["ModifyIndex"])

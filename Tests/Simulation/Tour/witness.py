@@ -16,7 +16,7 @@ FAIL_CHECK: bytes = b"f"
 CRASH: bytes = b"c"
 LAST_EVENTS: set[str] = {"finished", "crashed", "killed"}
 # What a task must find for each use of the host volume.
-MOUNTS: dict[str, str] = {"unused": "none", "reader": "ro", "writer": "rw", "singleWriter": "rw"}
+MOUNTS: dict[str, str] = {"unused": "none", "reader": "ro", "writer": "rw", "singleWriter": "rw", "movable": "rw"}
 
 
 class Task:

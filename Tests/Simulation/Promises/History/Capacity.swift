@@ -91,7 +91,19 @@ extension ClusterHistory {
     let present = occupants(of: node, in: view)
     let memory = present.reduce(wanted.memory(of: number)) { $0 + shape(revision: $1.revision).memory(of: $1.group) }
     let disk = present.reduce(wanted.group(number).disk) { $0 + group(of: $1).disk }
-    return memory <= cluster.memory && disk <= cluster.disk
+    return memory <= cluster.memory
+      && disk + diskOfData(on: node, besides: number, of: wanted, in: view) <= cluster.disk
+  }
+
+  /// The MB that the volume and kept disks take. An instance of this group can have the space of its own disk.
+  private func diskOfData(on node: Int, besides number: Int, of wanted: JobShape, in view: ClusterView) -> Int {
+    guard cluster.volumeSize > 0 else { return 0 }
+
+    var kept = view.jobs.flatMap(\.allocations).filter { $0.keepsDisk && $0.node == node }
+    if let own = kept.firstIndex(where: { shape(revision: $0.revision).id == wanted.id && $0.group == number }) {
+      kept.remove(at: own)
+    }
+    return kept.reduce(view.volumeCopies.contains(node) ? cluster.volumeSize : 0) { $0 + group(of: $1).disk }
   }
 
   /// Whether the port, the GPUs and the volume that a group needs are free.

@@ -11,6 +11,8 @@ package struct ClusterView: Record {
   package var value: Int = 0
   /// The node that offers the dynamic host volume.
   package var volumeNode: Int?
+  /// The nodes that have a copy of it, or are getting one.
+  package var volumeCopies: [Int] = []
 
   package init() {}
 
@@ -20,6 +22,7 @@ package struct ClusterView: Record {
     v.field(3, "Jobs", &jobs)
     v.field(4, "Value", &value)
     v.field(5, "VolumeNode", &volumeNode)
+    v.field(10, "VolumeCopies", &volumeCopies)
   }
 
   func job(_ id: String) -> JobView? { jobs.first { $0.id == id } }
@@ -136,6 +139,8 @@ package struct AllocationView: Record {
   /// It has been asked to move, and whether a rebalancing has asked.
   package var isMoving: Bool = false
   package var isRebalanced: Bool = false
+  /// It has ended, and its instance keeps its disk.
+  package var keepsDisk: Bool = false
   /// The same for all that one plan has placed.
   package var createIndex: Int = 0
 
@@ -158,6 +163,7 @@ package struct AllocationView: Record {
     v.field(14, "IsJudged", &isJudged)
     v.field(15, "IsMoving", &isMoving)
     v.field(16, "IsRebalanced", &isRebalanced)
+    v.field(20, "KeepsDisk", &keepsDisk)
   }
 
   var hasEnded: Bool { clientStatus == "complete" || clientStatus == "failed" || clientStatus == "lost" }

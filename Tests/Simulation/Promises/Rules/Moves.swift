@@ -102,7 +102,10 @@ extension ClusterHistory {
       let moved = views.first { view in
         (run.start.time..<run.endedAt).contains(view.time) && view.volumeNode ?? run.start.node != run.start.node
       }
-      return moved.map { Violation(.volumeLeftBehind, at: $0.time, "\(run) runs, but its volume is on another node") }
+
+      // A restored record names the node of the snapshot's time, until that node has reported.
+      guard let moved, !wasRestored(from: horizon(at: run.start.time), to: moved.time) else { return nil }
+      return Violation(.volumeLeftBehind, at: moved.time, "\(run) runs, but its volume is on another node")
     }
   }
 }

@@ -3,6 +3,7 @@ extension ScenarioGenerator {
   /// MB of memory or disk on a node that has little.
   private static let scarceCapacity: Int = 4_000
   private static let scarceDemands: [Int] = [900, 900, 1_900, 3_900]
+  private static let volumeSize: Int = 500
 
   mutating func drawLimits(duration: Milliseconds, without excluded: Set<Feature>) {
     scenario.features += Feature.ofSixthPass.filter {
@@ -12,10 +13,10 @@ extension ScenarioGenerator {
     let nodes = Array(0..<scenario.cluster.nodes)
     if scenario.features.contains(.scarceMemory) { scenario.cluster.memory = Self.scarceCapacity }
     if scenario.features.contains(.scarceDisk) { scenario.cluster.disk = Self.scarceCapacity }
+    scenario.cluster.volumeSize = Self.volumeSize
     scenario.cluster.poolNodes = nodes.dropFirst().filter { _ in uses(.pool) }
 
-    // The simulated nodes keep no copies of a volume, which a restore would need.
-    if scenario.features.contains(.volumeMove), !scenario.features.contains(.restore) {
+    if scenario.features.contains(.volumeMove) {
       feature = .volumeMove
       for _ in 0..<3 { add(.moveVolume, node: pick(nodes), after: number(0...duration)) }
     }

@@ -31,6 +31,8 @@ package struct ClusterShape: Record {
   /// MB of each node.
   package var memory: Int = 64_000
   package var disk: Int = 20_000
+  /// MB that the dynamic volume takes. With 0 the nodes are like those of release 0.4, on which no volume or kept disk is booked.
+  package var volumeSize: Int = 0
   /// The nodes of the pool `other`.
   package var poolNodes: [Int] = []
   /// The nodes that have the host volume.
@@ -69,6 +71,7 @@ package struct ClusterShape: Record {
     v.field(12, "Memory", &memory)
     v.field(13, "DiskMB", &disk)
     v.field(14, "PoolNodes", &poolNodes)
+    v.field(20, "VolumeMB", &volumeSize)
   }
 
   /// It shares the quota with `default`.

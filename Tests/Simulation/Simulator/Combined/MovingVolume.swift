@@ -38,6 +38,7 @@ extension CombinedWorkload {
 
     var request = VolumeMoveRequest(Identifier(using: &simulator.random), of: Self.volumeID, by: .command)
     request.node = node
+    request.usedBytes[Self.volumeID] = Int64(scenario.cluster.volumeSize) << 20 - 1
     guard let move = try? dryRun.begin(request, region: "global") else { return nil }
     return .hostVolumeChange(move.change(of: move.volumes[0], entering: .copying, state, random: &simulator.random))
   }
@@ -77,8 +78,7 @@ extension CombinedWorkload {
       return enter((try? dryRun?.confirm(move)) == nil ? .undoing : .waiting)
 
     case .ask(let nodes, let next):
-      guard nodes.allSatisfy({ worker($0)?.reachesServers == true }), let source = worker(move.source),
-        let target = worker(move.target)
+      guard let source = worker(move.source), let target = worker(move.target), worker(nodes[0])?.reachesServers == true
       else { return nil }
 
       // A restored move finds that its nodes have gone on.
@@ -91,7 +91,7 @@ extension CombinedWorkload {
 
       // A node answers only when the servers know what it offers.
       let isKnown = move.phase != .finishing || !state.isMissing(volume)
-      return isKnown ? enter(next) : nil
+      return isKnown && nodes.allSatisfy { worker($0)?.reachesServers == true } ? enter(next) : nil
     }
   }
 

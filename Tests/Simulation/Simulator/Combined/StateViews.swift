@@ -13,6 +13,11 @@ extension ClusterView {
 
     let holder = state.nodes.first { $0.value.value.hostVolumes[GroupShape.movableVolumeName]?.access != nil }
     volumeNode = holder.map { Worker.number(ofNodeNamed: $0.value.value.name) }
+
+    let targets = state.hostVolumes.compactMap(\.value.value.move?.target)
+    volumeCopies = state.nodes.map(\.value.value)
+      .filter { $0.hostVolumes[GroupShape.movableVolumeName] != nil || targets.contains($0.id) }
+      .map { Worker.number(ofNodeNamed: $0.name) }
   }
 }
 
@@ -72,6 +77,7 @@ extension AllocationView {
     hasSucceeded = allocation.hasSucceeded
     isCanary = allocation.deploymentStatus?.canary == true
     isStandby = allocation.isStandby
+    keepsDisk = allocation.keepsDisk
     isOutsideDeployment = allocation.deploymentID.isNone
     isMoving = allocation.desiredTransition.migrate == true
     isRebalanced = isMoving && allocation.desiredTransition.targetNodeID != nil

@@ -58,6 +58,7 @@ final class Worker {
     node.attributes[HostVolumeMove.nodeAttribute] = "true"
     node.attributes[HostVolumeMove.standbyAttribute] = "true"
     node.attributes["plugins.host_volume.mkdir.version"] = "1"
+    if cluster.volumeSize > 0 { DiskPolicy(.measurement, enforcesAll: false).describe(&node) }
 
     if cluster.containerNodes.contains(number) {
       node.drivers["docker"] = node.drivers["exec"]
@@ -114,6 +115,9 @@ final class Worker {
     var info = HostVolumeInfo()
     info.id = volume?.description ?? ""
     registration.hostVolumes[GroupShape.movableVolumeName] = volume == nil ? nil : info
+
+    let cluster = world.scenario.cluster
+    registration.nodeResources?.disk.diskMB = Int64(cluster.disk - (volume == nil ? 0 : cluster.volumeSize))
   }
 
   func startAgent() {
