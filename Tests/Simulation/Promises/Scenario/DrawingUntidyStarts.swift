@@ -13,14 +13,14 @@ extension ScenarioGenerator {
   static let untidyDuration: Milliseconds = 10_000
 
   private enum Blemish: CaseIterable {
-    case crashes, failedUpdate, sickInstance, sickCanary, spoiledNode, emptyNode
+    case crashes, failedUpdate, sickInstance, sickCanary, spoiledNode, emptyNode, closedCluster
 
     /// The operations that have to cope with it. Left to chance, they would meet it once in hundreds of seeds.
     var operations: [Feature] {
       switch self {
       case .crashes, .failedUpdate: [.update, .template]
       case .sickInstance, .sickCanary: [.update, .template, .drain]
-      case .spoiledNode: [.update, .drain]
+      case .spoiledNode, .closedCluster: [.update, .drain]
       case .emptyNode: [.rebalance, .drain]
       }
     }
@@ -30,7 +30,8 @@ extension ScenarioGenerator {
 
   var isUntidy: Bool { scenario.features.contains(.untidyStart) }
 
-  mutating func drawUntidyStart() {
+  /// - Returns: for how long further operations begin. They can repair what the first has left stuck, so often there are none.
+  mutating func drawUntidyStart() -> Milliseconds {
     feature = .untidyStart
     now += Self.deploymentTime
 
@@ -39,9 +40,35 @@ extension ScenarioGenerator {
 
     // The first operation is one that has to keep to the budget.
     focus.node = number(0...scenario.cluster.nodes - 1)
+    if blemishes.contains(.emptyNode) { focus.node = 0 }
     feature = pick(blemishes.flatMap(\.operations))
-    if feature == .rebalance { add(.rebalance) } else { drawOperation() }
+    if feature == .rebalance || chance(percent: 60) {
+      drawPlainOperation()
+      return pick([0, Self.untidyDuration])
+    }
+
+    drawOperation()
     now += number(500...9_000)
+    return Self.untidyDuration
+  }
+
+  /// An operation with no flaw of its own, and the time to fail. Otherwise a broken release, a short deadline or the next
+  /// operation nearly always explains what the blemish has caused.
+  private mutating func drawPlainOperation() {
+    var job = jobs[focus.job]
+
+    switch feature {
+    case .rebalance: add(.rebalance)
+    case .drain: add(.drain, node: focus.node, amount: 30_000)
+    case .template where job.hasTemplate:
+      lastValue += 1
+      add(.acceptValue, amount: lastValue)
+      add(.setValue, amount: lastValue)
+    default:
+      drawRelease(of: &job, flawPercent: 0)
+      submit(job)
+    }
+    now += 2 * Self.deploymentTime
   }
 
   private mutating func draw(_ blemish: Blemish) {
@@ -69,11 +96,21 @@ extension ScenarioGenerator {
       add(.breakRelease, job: job.id, amount: job.groups[0].release, lasting: number(3_000...8_000))
       add(.promote, job: job.id, after: number(500...2_500))
     case .spoiledNode: spoil(node)
+    case .closedCluster:
+      drawRelease(of: &job, flawPercent: 50)
+      submit(job)
+      for closed in 0..<scenario.cluster.nodes {
+        add(.drain, node: closed, amount: pick([-1, 3_000]), after: number(100...2_000))
+        add(.makeEligible, node: closed, after: number(6_000...9_000))
+      }
+      now += Self.deploymentTime
     case .emptyNode:
-      add(.makeIneligible, node: node, after: -now + 900)
-      add(.makeEligible, node: node)
-      if chance(percent: 75) {
-        add(pick(Action.spoilings + [.failChecksOnNode]), node: node, lasting: number(12_000...24_000))
+      // The cluster has grown from one node, often by machines that all have the same defect.
+      let defect = chance(percent: 75) ? pick(Action.spoilings + [.failChecksOnNode]) : nil
+      for new in 1..<scenario.cluster.nodes {
+        add(.makeIneligible, node: new, after: -now + 900)
+        add(.makeEligible, node: new)
+        if let defect { add(defect, node: new, lasting: number(12_000...24_000)) }
       }
     }
     now += number(500...2_000)

@@ -51,8 +51,8 @@ struct ScenarioGenerator {
     var duration: Milliseconds = duration
     if isUntidy {
       submitNewJob()
-      drawUntidyStart()
-      duration = now + Self.untidyDuration
+      let rest = drawUntidyStart()
+      duration = now + rest
     } else {
       for _ in 0..<number(1...3) { submitNewJob() }
     }
@@ -132,17 +132,6 @@ extension Scenario {
     sixthPass.scenario = fifthPass.scenario
     sixthPass.drawLimits(duration: end, without: excluded)
     self = sixthPass.scenario
-  }
-
-  /// A scenario with as few of these steps as still make `fails` true.
-  package func shrunk(while fails: (Scenario) -> Bool) -> Scenario {
-    var best: Scenario = self
-    best.steps = steps.shrunk { steps in
-      var candidate: Scenario = self
-      candidate.steps = steps
-      return fails(candidate)
-    }
-    return best
   }
 }
 
