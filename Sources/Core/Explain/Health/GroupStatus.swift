@@ -350,7 +350,10 @@ final class GroupStatus {
         || standby.deploymentID.isNone && standby.job.value.version == version && previous.job.value.version != version
       if !standby.isTerminal {
         isChanging = true
-        let step: String = standby.clientDescription.isEmpty ? "" : ": \(standby.clientDescription)"
+        var step: String = standby.clientDescription.isEmpty ? "" : ": \(standby.clientDescription)"
+        if standby.condition.preparation == .ready, let volume = state.awaitedVolumes(of: standby).first {
+          step = " is prepared, and waits for the move of volume \"\(volume.name)\""
+        }
         note(HealthCondition(.rollout, "a replacement on node \"\(standby.nodeName)\"\(step)", of: standby.id))
       } else if standby.clientStatus == .failed, isRetried {
         note(
