@@ -117,19 +117,11 @@ public struct PlanValidator {
   /// - Parameter diskTotal: the MB that no job keeps. Only a load beyond them needs a look at the node's ended allocations.
   private func overbooking(from before: NodeLoad, to after: NodeLoad, on node: Node, diskTotal: Int) -> String? {
     after.resources.filter { after[$0] > before[$0] }.compactMap { resource -> String? in
-      let needsKeptDisks = resource == .disk && after[resource] > diskTotal
-      let capacity = resource.capacity(on: node) - (needsKeptDisks ? diskKeptByOtherJobs(on: node) : 0)
-      guard after[resource] > capacity else { return nil }
+      let data = resource == .disk && after[resource] > diskTotal ? DataLoad(on: node, for: plan, state) : nil
+      let capacity = resource.capacity(on: node) - (data?.taken ?? 0)
+      guard after[resource] > max(capacity, before[resource] + (data?.inherited ?? 0)) else { return nil }
       return "it overbooks \(resource) on node \"\(node.name)\" (\(after[resource]) of \(capacity))"
     }.min()
-  }
-
-  /// A job's own kept disks are there for its placements.
-  private func diskKeptByOtherJobs(on node: Node) -> Int {
-    guard DiskPolicy(of: node) != nil else { return 0 }
-
-    let holders = state.allocations(onNode: node.id).filter { $0.value.keepsDisk && $0.value.jobKey != key }
-    return holders.reduce(0) { $0 + Int($1.value.demand.disk) }
   }
 
   /// The common case, which needs only the node's totals.
