@@ -111,8 +111,8 @@ let jobPlan = Command(
   path: ["job", "plan"], aliases: [["plan"]], arguments: "<path>",
   summary: "Show what job run would change, without changing anything",
   details: """
-    Exit status: 0 if no allocation would be created or destroyed, 1 if some
-    would, 255 if planning failed.
+    Exit status: 0 if no allocation would be created, updated or destroyed, 1 if
+    some would, 255 if planning failed.
     """,
   flags: jobspecFlags + [
     .bool("diff", "Show the differences from the registered job. Default: true."),
