@@ -89,8 +89,9 @@ package struct HandOverTrail: Sendable {
     // So has one that the servers saw begin and not end, unless a receiver has the data. That happens when new servers are
     // restored from the same snapshot a second time, because both restores then have the same index.
     let hasArrived = [.complete, .inAllocation].contains(copies[steps].condition)
+    let mayStillTell = copies[steps].condition == .unknown && state.node(copies[steps].nodeID)?.value.status == .ready
     let failed = copies.firstIndex { $0.handOver?.overrulesServers(restoredAt: restoredAt) == false }
-    if let failed, !hasArrived { steps = min(steps, failed) }
+    if let failed, !hasArrived, !mayStillTell { steps = min(steps, failed) }
 
     let recorded = copies[0]
     let last = copies[steps]

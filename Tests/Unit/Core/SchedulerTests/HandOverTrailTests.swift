@@ -79,11 +79,14 @@ import Testing
     #expect(try source(required: false, old, answer(1, .unknown)) == .copy(old))
   }
 
-  @Test func aFailedTransferLeavesTheDiskWithItsSender() throws {
+  @Test mutating func aFailedTransferLeavesTheDiskWithItsSender() throws {
     var sender = answer(0, .inAllocation, sentTo: 1)
     #expect(try source(required: true, sender, answer(1, .partial)) == .copy(sender))
 
     sender.handOver?.restoredAt = Self.restoredAt
+    #expect(try source(required: true, sender, answer(1, .unknown)) == .awaited(nodeName: "n1"))
+
+    try cluster.setStatus(nodes[1], .down)
     for condition in [DataCopy.Condition.partial, .absent, .unknown] {
       #expect(try source(required: true, sender, answer(1, condition)) == .copy(sender))
     }
