@@ -93,6 +93,8 @@ struct DiskSuccessionTests {
       try rescued.rescue(old, tasks: ["t"])
       try old.remove()
 
+      // The successor reserves the unused part of its size again.
+      try node.shell("rm filler")
       try node.standby("new", megabytes: 100).succeed(rescued, tasks: ["t"])
       try rescued.remove()
       try node.shell("cmp -n 80M new/alloc/data/rows /dev/zero")
