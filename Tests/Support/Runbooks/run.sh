@@ -72,6 +72,11 @@ parameters { uid = "65534" }
 VOLUME
   serai job run -detach - <<JOB
 job "$1" {
+  # The later steps expect a moved volume on w1.
+  constraint {
+    attribute = "\${node.unique.name}"
+    regexp    = "^($2|w1)"
+  }
   group "$1" {
     update { min_healthy_time = "100ms" }
     volume "data" {
