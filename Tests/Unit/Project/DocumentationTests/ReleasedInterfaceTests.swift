@@ -8,12 +8,12 @@ import Testing
 /// Scripts that were written against a release keep working: its commands, flags, routes and `make` targets are all still there.
 @Suite struct ReleasedInterfaceTests {
   @Test func nothingOfTheLastReleaseHasGone() throws {
-    let list: String = try Pages.text("Tests/Support/Released/f272da44/interface.txt")
+    let list: String = try Pages.text("Tests/Support/Released/interface.txt")
     let released: [String] = Interface.items(listedIn: list)
     try #require(released.contains("serai job run -address=") && released.contains("make test"))
 
     let today: Set<String> = try Interface.today()
-    for item in released where !today.contains(item) { Issue.record("release 0.3.0 had `\(item)`: bring it back") }
+    for item in released where !today.contains(item) { Issue.record("a release had `\(item)`: bring it back") }
   }
 
   @Test func eachKindOfLossIsNoticed() throws {
