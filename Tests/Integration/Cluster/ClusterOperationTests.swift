@@ -59,6 +59,9 @@ import Testing
       let group = try ServerGroup(scratch, 3)
       try await group.start()
       for round in 0..<3 {
+        try await until("all are healthy, as before an operator stops a server", orSay: { group.logs }) {
+          try await group.leader().request(.get, "/v1/operator/autopilot/health").status == .ok
+        }
         let leader = try await group.leader()
         let asked = try #require(group.others(than: leader).first)
         let isOver = Mutex(false)
@@ -79,9 +82,6 @@ import Testing
         try #require(refused.isEmpty, "\(refused)\n\(group.logs)")
         try #require(leader.logText.contains("transferred leadership to another server"), "\(leader.logText)")
         try await leader.start()
-        try await until("all are healthy again, as before the next one is stopped", orSay: { group.logs }) {
-          try await asked.request(.get, "/v1/operator/autopilot/health").status == .ok
-        }
       }
     }
   }

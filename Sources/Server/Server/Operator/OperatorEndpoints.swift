@@ -90,8 +90,7 @@ public struct OperatorEndpoints: Subsystem {
   public func handOver() async {
     guard raftStatus.leader == id, raftStatus.peers.contains(where: { $0.isVoter && $0.id != id }) else { return }
     do throws(ServerError) {
-      // When all servers stop at once nobody takes over; and otherwise the others elect one when this one is gone.
-      let heir = try await transferLeadership(id: nil, address: nil, requestTimeout: .seconds(1))
+      let heir = try await transferLeadership(attempts: Self.handOverAttempts)
       logger.info("transferred leadership to another server", ["name": name(of: heir)])
       // The others hear of it with its heartbeats; until then they ask here, and have to be told that it is another one.
       let heartbeats = 4 * configuration.raftLimits.heartbeatInterval
@@ -99,6 +98,20 @@ public struct OperatorEndpoints: Subsystem {
       await sleep(for: .nanoseconds(Int64(clamping: heartbeats)))
     } catch {
       logger.warn("failed to transfer leadership, stopping anyway", ["error": error.message])
+    }
+  }
+
+  /// A follower whose disk stalls for an election timeout misses one offer, but usually takes the next.
+  private static let handOverAttempts: Int = 4
+
+  /// Offers leadership to the furthest voter, and again while this server keeps it.
+  private func transferLeadership(attempts: Int) async throws(ServerError) -> Identifier {
+    do throws(ServerError) {
+      // When all servers stop at once nobody takes over; and otherwise the others elect one when this one is gone.
+      return try await transferLeadership(id: nil, address: nil, requestTimeout: .seconds(1))
+    } catch {
+      guard attempts > 1, raftStatus.leader == id else { throw error }
+      return try await transferLeadership(attempts: attempts - 1)
     }
   }
 
