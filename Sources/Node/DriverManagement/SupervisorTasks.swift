@@ -11,11 +11,16 @@ package struct FoundTask: Sendable {
   package var pid: Int
   package var startedAt: Timestamp
   package var hasEnded: Bool
+  /// The signal that asks the task to end; 0 if it is not known.
+  package var stopSignal: Int
 
-  package init(attempt: Int, pid: Int, startedAt: Timestamp, hasEnded: Bool) {
-    (self.attempt, self.pid, self.startedAt, self.hasEnded) = (attempt, pid, startedAt, hasEnded)
+  package init(attempt: Int, pid: Int, startedAt: Timestamp, hasEnded: Bool, stopSignal: Int) {
+    self.attempt = attempt
+    self.pid = pid
+    self.startedAt = startedAt
+    self.hasEnded = hasEnded
+    self.stopSignal = stopSignal
   }
-
 }
 
 /// The tasks that the supervisor has, as an agent finds them that begins: each belongs to an allocation that the
@@ -76,7 +81,7 @@ package struct SupervisorTasks: Sendable {
       let hasEnded = if case .exited = status.state { true } else { false }
       return FoundTask(
         attempt: attempt.attempt, pid: Int(status.pid), startedAt: Timestamp(nanoseconds: status.startedNanoseconds),
-        hasEnded: hasEnded)
+        hasEnded: hasEnded, stopSignal: Int(status.stopSignal))
     }
   }
 

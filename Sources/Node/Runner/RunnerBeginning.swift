@@ -142,7 +142,9 @@ extension AllocationRunner {
     for (name, local) in stored.tasks {
       guard let handle = local.handle else { continue }
       if found[name] == nil, await isRunning(handle, of: name) {
-        found[name] = FoundTask(attempt: local.attempt, pid: handle.pid, startedAt: handle.startedAt, hasEnded: false)
+        found[name] = FoundTask(
+          attempt: local.attempt, pid: handle.pid, startedAt: handle.startedAt, hasEnded: false,
+          stopSignal: handle.stopSignal)
       }
       if found[name]?.attempt == AttemptID(handle.id)?.attempt ?? local.attempt { handles[name] = handle }
     }
@@ -192,11 +194,12 @@ extension AllocationRunner {
       }
       let attemptID = AttemptID(allocation: id, task: name, attempt: task.attempt)
       // Without a stored handle the earlier agent died right after the start, or was of an older release.
-      let handle: TaskHandle =
-        handles[name]
-        ?? TaskHandle(
-          driver: job.driver, id: attemptID.description, pid: task.pid, startedAt: task.startedAt,
-          memoryBytes: plan.limits(of: job).memoryBytes)
+      var rebuilt = TaskHandle(
+        driver: job.driver, id: attemptID.description, pid: task.pid, startedAt: task.startedAt,
+        memoryBytes: plan.limits(of: job).memoryBytes)
+      rebuilt.stopSignal = task.stopSignal
+
+      let handle: TaskHandle = handles[name] ?? rebuilt
       handles[name] = handle
       noteSize(of: name)
       if machine.members[name]?.machine.phase == .waiting {

@@ -82,6 +82,8 @@ public struct TaskStatus: Sendable, Equatable {
   public var startedNanoseconds: Int64
   /// What the sandbox could only do in part, for the user to know.
   public var notes: [String]
+  /// The signal of its `StopPolicy`; 0 if it has none.
+  public var stopSignal: Int32 = 0
 }
 
 /// How a task ended.

@@ -96,11 +96,7 @@ import Testing
     case .recordsLost:
       // As when the disk was full, or an older database is put back.
       try await client.kill()
-      let script = "import sqlite3, sys\nwith sqlite3.connect(sys.argv[1]) as d: d.execute(sys.argv[2])"
-      let forgotten = try await client.scratch.run(
-        "/usr/bin/python3",
-        ["-c", script, "\(client.dataFolder)/client/state.db", "DELETE FROM records WHERE bucket != 'node'"])
-      try #require(forgotten.code == 0, "\(forgotten)")
+      try await client.forgetAllocations()
       try await endTasks()
       try await client.start()
     case .hostRestarted:

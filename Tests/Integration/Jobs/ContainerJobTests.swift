@@ -197,7 +197,9 @@ import Testing
     }
   }
 
-  @Test func aContainerIsEnteredSignalledAdoptedRestartedAndStopped() async throws {
+  /// An agent that dies right after a start has not stored the task's handle yet.
+  @Test(arguments: [true, false])
+  func aContainerIsEnteredSignalledAdoptedRestartedAndStopped(isHandleStored: Bool) async throws {
     try await Scratch.with { scratch in
       let image = try await BusyboxImage(scratch, config: "--config.stopsignal=SIGUSR2", "--config.env=FROM_IMAGE=yes")
       let agent = try await Self.agent(scratch)
@@ -208,10 +210,15 @@ import Testing
       try await agent.submit("life", image.job("life", script, type: "service"))
       let allocation = try await agent.allocation(of: "life", being: "running")
       func waitForLog(_ text: String) async throws {
-        try await until("the log is \(text)") { try await agent.log(allocation, "life") == text }
+        var log = ""
+        try await until("the log is \(text)", orSay: { "but it is \(log)\n\(await agent.events(of: "life"))" }) {
+          log = try await agent.log(allocation, "life")
+          return log == text
+        }
       }
       try await waitForLog("fresh\n")
       try await agent.kill()
+      if !isHandleStored { try await agent.forgetAllocations() }
       try await agent.start()
       _ = try await agent.allocation(of: "life", being: "running")
       let inside: String = try await eventually("a command runs in the adopted task") {
@@ -225,7 +232,7 @@ import Testing
         let usage = try await agent.get("/v1/client/allocation/\(allocation.id)/stats")["ResourceUsage"]
         return usage?["MemoryStats"]?["Usage"]?.intValue ?? 0 > 0
       }
-      // The new agent knows the image's stop signal from the stored handle, and a restart is a new container.
+      // The new agent knows the image's stop signal either way, and a restart is a new container.
       try await agent.succeeds("alloc", "restart", allocation.id)
       try await waitForLog("fresh\nhangup\nstopping\nfresh\n")
       try await agent.stop("life")

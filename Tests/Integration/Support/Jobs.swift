@@ -37,6 +37,14 @@ extension Agent {
     return answer.text
   }
 
+  /// Deletes all that a stopped client has stored, except the node's identity.
+  func forgetAllocations() async throws {
+    let script = "import sqlite3, sys\nwith sqlite3.connect(sys.argv[1]) as d: d.execute(sys.argv[2])"
+    let outcome = try await scratch.run(
+      "/usr/bin/python3", ["-c", script, "\(dataFolder)/client/state.db", "DELETE FROM records WHERE bucket != 'node'"])
+    guard outcome.code == 0 else { throw Failure("\(outcome)") }
+  }
+
   /// Stops a job and waits until nothing of it runs.
   func stop(_ job: String) async throws {
     try await succeeds("job", "stop", "-detach", job)

@@ -78,7 +78,8 @@ import Testing
     let exit = TaskExit(
       exitCode: -1, signal: 9, dumpedCore: true, oomKilled: true, isKnown: false, endedNanoseconds: -5,
       memoryPeakBytes: 3, memoryLimitBytes: 9, wasHostShortOfMemory: true)
-    let status = TaskStatus(id: "x", state: .exited(exit), pid: 4, startedNanoseconds: 1, notes: ["a", "b"])
+    let status = TaskStatus(
+      id: "x", state: .exited(exit), pid: 4, startedNanoseconds: 1, notes: ["a", "b"], stopSignal: 12)
     var usage = CgroupStatistics()
     for index in 0..<CgroupStatistics.fieldCount { usage.set(UInt64(index) << 40 | 1, at: index) }
     let replies: [Reply] = [

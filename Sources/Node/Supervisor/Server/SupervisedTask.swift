@@ -71,7 +71,8 @@ final class SupervisedTask {
       case .ended(let exit): .exited(exit)
       }
     return TaskStatus(
-      id: id, state: state, pid: record.pid, startedNanoseconds: record.startedNanoseconds, notes: record.notes)
+      id: id, state: state, pid: record.pid, startedNanoseconds: record.startedNanoseconds, notes: record.notes,
+      stopSignal: record.spec.stop?.signal ?? 0)
   }
 
   /// Opens the reading ends of the log pipes.

@@ -55,6 +55,7 @@ extension TaskStatus: WireValue {
     w.field(4, pid)
     w.field(5, startedNanoseconds)
     for note in notes { w.field(6, note) }
+    w.field(7, stopSignal)
   }
   init(from r: WireReader) throws(WireError) {
     id = try r.string(1)
@@ -67,6 +68,7 @@ extension TaskStatus: WireValue {
     pid = try r.int32(4)
     startedNanoseconds = try r.signed(5)
     notes = try r.strings(6)
+    stopSignal = try r.int32(7)
   }
 }
 
