@@ -117,9 +117,11 @@ test-slow: integration-tests test-tools ## the suites that `make test` leaves ou
 
 # --- Simulations
 
-# In a folder of its own, so that it can be built while tests run.
+# In a folder of its own, so that it can be built while tests run. Unlike a release, it keeps the assertions.
+BUILD_SIM := $(RELEASE_BUILD) -Xswiftc -assert-config -Xswiftc Debug --product serai-sim --scratch-path $(BUILD)/sim
+
 sim: packages-build ## thousands of simulated clusters and runs of the consensus alone, with faults; what fails is printed shrunk, to replay
-	$(RELEASE_BUILD) --product serai-sim --scratch-path $(BUILD)/sim
+	$(BUILD_SIM)
 	Tests/Support/run-simulations.sh $(BUILD)/sim/release/serai-sim \
 	  '--combined --seeds 1..2000' \
 	  '--combined Tests/Simulation/Unshrunk/*.jsonl' \
@@ -142,7 +144,7 @@ sim-bugs: packages-build ## proof that the simulator can fail: every deliberate 
 
 SEARCH_DEPTH ?= 5
 sim-search: packages-build ## every history of SEARCH_DEPTH events, for one job on up to three nodes
-	$(RELEASE_BUILD) --product serai-sim --scratch-path $(BUILD)/sim
+	$(BUILD_SIM)
 	Tests/Support/run-simulations.sh $(BUILD)/sim/release/serai-sim \
 	  $(foreach policy,rolling canary autoRevert system systemCanary,'search $(SEARCH_DEPTH) $(policy)')
 
