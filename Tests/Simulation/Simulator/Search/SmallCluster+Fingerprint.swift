@@ -15,6 +15,11 @@ extension SmallCluster {
       hasher.combine(rollout.proven)
       hasher.combine([rollout.establishedCount] + rollout.downIndexes)
     }
+    for rollout in job?.valueRollouts ?? [] {
+      hasher.combine(rollout.candidate.mark)
+      hasher.combine(rollout.status)
+    }
+    hasher.combine(lastAvailableVersions(onNode: .none))
 
     for version in job?.versions ?? [] {
       hasher.combine(version.stable)
@@ -46,6 +51,12 @@ extension SmallCluster {
     return setup.nodes.map { fingerprint(ofNode: $0.id, with: byNode[$0.id] ?? []) }
   }
 
+  /// By index. A service's instances have no node.
+  private func lastAvailableVersions(onNode id: Identifier) -> [Int: UInt64] {
+    let own = job?.lastAvailableVersions.filter { $0.key.node == id } ?? []
+    return Dictionary(uniqueKeysWithValues: own.map { ($0.key.index, $0.value) })
+  }
+
   private func timeLeft(until time: Timestamp) -> Int64 { time > now ? (time - now).count : 0 }
 
   private func fingerprint(ofNode id: Identifier, with allocations: [StoredAllocation]) -> Int {
@@ -56,6 +67,7 @@ extension SmallCluster {
     hasher.combine(node?.drainStrategy == nil)
     hasher.combine(audit.takenDown.first { $0.key.node == id }?.value)
     hasher.combine(job?.rollouts.values.contains { $0.leftOutNodes.contains(id) })
+    hasher.combine(lastAvailableVersions(onNode: id))
 
     for allocation in allocations {
       hasher.combine(allocation.nameIndex)
