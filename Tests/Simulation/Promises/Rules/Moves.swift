@@ -119,12 +119,21 @@ extension ClusterHistory {
   private var volumesLeftBehind: [Violation] {
     runs.filter { group(of: $0).volume == .movable }.compactMap { run in
       let moved = views.first { view in
-        (run.start.time..<run.endedAt).contains(view.time) && view.volumeNode ?? run.start.node != run.start.node
+        guard (run.start.time..<run.endedAt).contains(view.time), let holder = view.volumeNode else { return false }
+        return holder != run.start.node && !isKnownOnlyFromSnapshot(holder, at: view.time)
       }
-
-      // A restored record names the node of the snapshot's time, until that node has reported.
-      guard let moved, !wasRestored(from: horizon(at: run.start.time), to: moved.time) else { return nil }
-      return Violation(.volumeLeftBehind, at: moved.time, "\(run) runs, but its volume is on another node")
+      return moved.map { Violation(.volumeLeftBehind, at: $0.time, "\(run) runs, but its volume is on another node") }
     }
+  }
+
+  /// A restored record says what a node offered at the snapshot's time, until that node has reported again.
+  private func isKnownOnlyFromSnapshot(_ node: Int, at time: Milliseconds) -> Bool {
+    guard let restore = steps([.restoreSnapshot], from: 0, to: time).map(\.time).max() else { return false }
+
+    let hasReported = views(from: restore, to: time).contains { view in
+      let start = horizon(at: view.time)
+      return view.time <= time && start > restore && !wasCutOff(node, from: start, to: view.time)
+    }
+    return excuses(.snapshotRestored, if: !hasReported)
   }
 }

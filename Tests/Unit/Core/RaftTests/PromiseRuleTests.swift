@@ -254,6 +254,18 @@ import Testing
     #expect(story.broken == (holder == 0 ? [] : [.volumeLeftBehind]))
   }
 
+  @Test(arguments: [nil, 1, 2]) func aRestoreExcusesAVolumeOnlyUntilItsNodeHasReported(cutOff: Int?) {
+    let story = Story { $0.groups[0].volume = .movable }
+    story.start(node: 0)
+    if let cutOff { story.step(.cutNetwork, node: cutOff, lasting: 60_000) }
+    story.step(.restoreSnapshot)
+    story.adjust = { $0.volumeNode = 1 }
+    #expect(story.broken == [])
+
+    story.wait(20_000)
+    #expect(story.broken == (cutOff == 1 ? [] : [.volumeLeftBehind]))
+  }
+
   @Test(arguments: [true, false]) func aFailedMoveShowsAndEnds(fails: Bool) {
     let story = Story { $0.overlaps = true }
     story.start(node: 0)
