@@ -54,7 +54,8 @@ struct ReplacementWatch {
   mutating func note(_ result: SchedulingResult, of key: JobKey) {
     guard result.coversWholeJob else { return }
 
-    // While a deployment withholds its version, any report can change which earlier one has proven itself.
+    // Until all servers read log format 6, the proven version is not stored. While a deployment withholds its own version, any
+    // report can then change which earlier one an instance gets.
     let isWithheld: Bool = result.waits.byGroup.values.joined().contains { reason in
       let version: UInt64 = reason.shortage?.job.version ?? result.plan.jobVersion
       return reason.code == .deployment || version != result.plan.jobVersion
