@@ -1,6 +1,7 @@
 import Codec
 import Model
 import State
+import TestKit
 import Testing
 
 @testable import Scheduler
@@ -81,10 +82,9 @@ import Testing
     #expect(web.cluster.queue?.instances.isEmpty == true)
   }
 
-  @Test(arguments: [JobType.service, .batch], 1...UInt64(3)) func aScopeChangesNoPlan(type: JobType, seed: UInt64)
-    throws
-  {
-    var random = RandomBits(seed: seed)
+  @Test(arguments: [JobType.service, .batch], Sample.seeds(3, of: 60))
+  func aScopeChangesNoPlan(type: JobType, seed: Int) throws {
+    var random = RandomBits(seed: UInt64(seed))
     let count = type == .batch ? 40 : 12
     var web = try start(type, count: count, step: Int.random(in: 1...3, using: &random))
     var omitted = try evaluate(&web.cluster)?.groups["web"]?.omitted ?? 0
