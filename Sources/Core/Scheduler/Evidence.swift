@@ -25,12 +25,25 @@ package struct Evidence {
     if job.spec.value.type == .system, state.node(allocation.nodeID) == nil { return false }
 
     if allocation.runs(job.spec.value), DeviceFaults.wasExcused(allocation) { return true }
+    if wasLastWriterInRollout(allocation) { return true }
 
     guard allocation.nextAllocation.isNone, allocation.desiredStatus == .run else { return false }
     if state.evaluation(allocation.followupEvalID)?.value.status == .pending { return true }
 
     // No attempt goes on with a version that the job no longer keeps.
     return allocation.clientStatus == .failed && job.versions.contains { allocation.runs($0.spec.value) }
+  }
+
+  /// Rule 3: data is not handed to an older version unasked, and only its last writer says which version has had it.
+  private func wasLastWriterInRollout(_ allocation: StoredAllocation) -> Bool {
+    guard allocation.group?.writesLastingData == true, !allocation.isStandby, allocation.nextAllocation.isNone,
+      let deployment = state.currentDeployment(ofJob: allocation.jobKey), deployment.status != .successful
+    else { return false }
+
+    let instance = Instance(allocation)
+    return !state.allocations(ofJob: allocation.jobKey).lazy.map(\.value).contains {
+      $0.createIndex > allocation.createIndex && Instance($0) == instance && !$0.isStandby && !$0.isCanary
+    }
   }
 
   /// The evaluations of a batch job's current version say that the job has been scheduled.

@@ -82,5 +82,5 @@ struct RestoredVersions {
 
 extension TaskGroup {
   /// Whether an allocation's replacement reads what that allocation has written.
-  fileprivate var writesLastingData: Bool { keepsData || volumes.values.contains { !$0.readOnly } }
+  var writesLastingData: Bool { keepsData || volumes.values.contains { !$0.readOnly } }
 }

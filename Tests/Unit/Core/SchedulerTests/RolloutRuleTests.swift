@@ -85,6 +85,41 @@ import Testing
     #expect(web.stored?.lastAvailableVersions.isEmpty == true)
   }
 
+  @Test func garbageCollectionHandsNoVolumeBackToAnOlderVersion() throws {
+    func job(_ release: String) -> Job {
+      var volume = VolumeRequest()
+      volume.name = "data"
+      volume.type = "host"
+      volume.source = "data"
+      return ServingCluster.job(release, count: 1) { $0.taskGroups[0].volumes["data"] = volume }
+    }
+    func collect(_ cluster: inout Cluster) throws {
+      let evidence = Evidence(in: cluster.reader)
+      var reaping = Reaping()
+      reaping.allocations = cluster.allocations("web").filter { $0.isClientTerminal && !evidence.includes($0) }.map(
+        \.id)
+      try cluster.apply(.reaping(reaping))
+    }
+
+    var node = makeNode(2)
+    node.hostVolumes["data"] = HostVolumeInfo()
+    var web = try ServingCluster(job("a"), nodes: 1)
+    try web.cluster.add(node)
+    try web.settle()
+    try web.run(job("b"))
+    try web.cluster.setDeployment(of: "web", .failed)
+    #expect(web.releases == ["b"])
+
+    try web.cluster.setStatus(node.id, .down)
+    try web.settle()
+    try collect(&web.cluster)
+
+    try web.cluster.setStatus(node.id, .ready)
+    try web.evaluate()
+    try collect(&web.cluster)
+    #expect(web.releases == ["b"] && web.cluster.allocations("web").count == 1)
+  }
+
   @Test func aNodeThatWasLeftOutReturnsToTheProvenVersionToo() throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system))
     let sick = web.live[0]
