@@ -32,6 +32,10 @@ extension StoredJob {
 
     let byIndex = Dictionary(grouping: instances(of: name, state), by: \.nameIndex).sorted { $0.key < $1.key }.map(
       \.value)
+    if let warning = warning(aboutDataOf: name, among: Array(byIndex.joined()), scaledTo: count, state) {
+      return warning
+    }
+
     let stopsHealthy = byIndex.dropFirst(count).joined().contains { $0.passes(in: state) }
     let sick = byIndex.prefix(count).first { copies in
       copies.allSatisfy { AllocationHealth($0, state).problem?.severity == .fault }
@@ -41,6 +45,21 @@ extension StoredJob {
     return "group \"\(name)\": a lower count stops the highest indexes, so it stops a healthy instance and keeps "
       + "allocation \(kept.id.description.prefix(8)), which is not healthy. Replace that one with "
       + "`serai alloc stop \(commandTarget(String(kept.id.description.prefix(8)), in: key.namespace))`"
+  }
+
+  private func warning(
+    aboutDataOf name: String, among live: [StoredAllocation], scaledTo count: Int, _ state: StateReader
+  )
+    -> String?
+  {
+    let present = Set(live.map { Int($0.nameIndex) })
+    guard let group = spec.value.group(named: name), group.hasDataForEachIndex,
+      live.contains(where: { $0.nameIndex >= count && $0.nameIndex < group.count ?? 1 && $0.passes(in: state) }),
+      let missing = (0..<count).first(where: { !present.contains($0) })
+    else { return nil }
+
+    return "group \"\(name)\": a lower count stops the highest indexes, so it stops a healthy instance and keeps "
+      + "index \(missing), which is down"
   }
 
   fileprivate func instances(of group: String, _ state: StateReader) -> [StoredAllocation] {

@@ -41,7 +41,7 @@ extension GroupReconciler {
       $0.index != $1.index ? $0.index < $1.index : isOlder($1.allocation.value, $0.allocation.value)
     }
     let last: [Int: Shared<StoredAllocation>] = order.isEmpty ? [:] : lastOfEachInstance(allocations)
-    for item in order {
+    for item in order where needsCanaries || !hasRemovedIndex(item) {
       guard occupied < count, names.insert(item.index).inserted else { continue }
       occupied += 1
       var request = PlacementRequest(.disconnected, nameIndex: item.index, previous: item.allocation)

@@ -84,14 +84,15 @@ struct GroupReconciler {
     let resumption: Resumption = .init(allocations, for: self)
     let successors: Successors = .init(allocations)
     var (kept, canaries) = sort(resumption.others, successors, into: &decision)
-    finishOverlaps(&kept, successors, into: &decision)
+    let lastCopies = finishOverlaps(&kept, successors, into: &decision)
     reconcileReturned(&kept, into: &decision)
     giveUpNeedlessOriginals(&kept, into: &decision)
     let disconnected = kept.filter(\.kind.isDisconnected)
     kept.removeAll(where: \.kind.isDisconnected)
     yieldNames(&kept, into: &decision)
     keepOneCopyOfEachInstance(&kept, into: &decision)
-    let needsCanaries = needsCanaries(kept)
+    let needsCanaries = needsCanaries(kept + lastCopies)
+    if !needsCanaries { stopRemovedIndexes(&kept, into: &decision) }
     reduce(&kept, to: wantedCount(needsCanaries: needsCanaries) - omitted, into: &decision)
     keepOneCopyOfEachCanary(&canaries, into: &decision)
     let versions = isHalted || needsCanaries ? restoredVersions : nil

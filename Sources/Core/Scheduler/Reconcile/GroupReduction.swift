@@ -1,5 +1,5 @@
 import Codec
-import Model
+package import Model
 import State
 
 /// Where a group has more than it should.
@@ -27,6 +27,19 @@ extension GroupReconciler {
     }
   }
 
+  /// Where data belongs to an index, a lower count removes exactly the highest ones, also if another instance is down. A high
+  /// index that stayed in that one's place would be restored under the free low index, with other data.
+  func stopRemovedIndexes(_ kept: inout [Kept], into decision: inout GroupDecision) {
+    for item in kept where hasRemovedIndex(item) { stopAsSurplus(item, into: &decision) }
+    kept.removeAll(where: hasRemovedIndex)
+  }
+
+  /// An index that is beyond its own version's count too was kept by an earlier release, and its data is in use.
+  func hasRemovedIndex(_ item: Kept) -> Bool {
+    guard !isBatch, group.hasDataForEachIndex else { return false }
+    return item.index >= count && item.index < item.allocation.value.group?.count ?? 1
+  }
+
   /// Lets go of what exceeds the count: first what would have to be replaced anyway, then the highest indexes.
   func reduce(_ kept: inout [Kept], to count: Int, into decision: inout GroupDecision) {
     guard kept.count > count else { return }
@@ -48,17 +61,23 @@ extension GroupReconciler {
       return kept[left].allocation.value.id < kept[right].allocation.value.id
     }
     let remove = Set(order.prefix(kept.count - count))
-    for position in remove.sorted() {
-      let item = kept[position]
-      switch item.kind {
-      case .lost(let reason): decision.stops.append((item.allocation, reason))
-      case .done:
-        // Nothing to stop; it stays counted so that nothing is placed for it.
-        decision.updates.ignore += 1
-      default: decision.stops.append((item.allocation, .countReduced))
-      }
-      decision.delayed.removeAll { $0.allocation.value.id == item.allocation.value.id }
-    }
+    for position in remove.sorted() { stopAsSurplus(kept[position], into: &decision) }
     kept = kept.indices.filter { !remove.contains($0) }.map { kept[$0] }
   }
+
+  private func stopAsSurplus(_ item: Kept, into decision: inout GroupDecision) {
+    switch item.kind {
+    case .lost(let reason): decision.stops.append((item.allocation, reason))
+    case .done:
+      // Nothing to stop; it stays counted so that nothing is placed for it.
+      decision.updates.ignore += 1
+    default: decision.stops.append((item.allocation, .countReduced))
+    }
+    decision.delayed.removeAll { $0.allocation.value.id == item.allocation.value.id }
+  }
+}
+
+extension TaskGroup {
+  /// Whether an instance finds its disk or its volume by its index.
+  package var hasDataForEachIndex: Bool { keepsData || volumes.values.contains(where: \.perAlloc) }
 }

@@ -5,8 +5,10 @@ import State
 /// Moves in which the old allocation runs until the new one is available.
 extension GroupReconciler {
   /// From its start on, the new allocation is the instance. So the old one leaves `kept`, and is stopped when its time has come.
-  func finishOverlaps(_ kept: inout [Kept], _ successors: Successors, into decision: inout GroupDecision) {
-    guard let state = state?.value else { return }
+  /// - Returns: the old allocations that run on without a successor in `kept`, as when that has failed on an earlier version.
+  func finishOverlaps(_ kept: inout [Kept], _ successors: Successors, into decision: inout GroupDecision) -> [Kept] {
+    guard let state = state?.value else { return [] }
+    var lastCopies: [Kept] = []
 
     let leaving: [Kept] = kept.filter { item in
       guard case .migrating = item.kind else { return false }
@@ -37,8 +39,10 @@ extension GroupReconciler {
         kept[position] = Kept(allocation: old.allocation, kind: .live, index: old.index)
       } else {
         decision.overlaps = true
+        if new == nil { lastCopies.append(old) }
       }
     }
+    return lastCopies
   }
 
   private func giveUp(_ successor: Shared<StoredAllocation>, into decision: inout GroupDecision) {
