@@ -100,6 +100,7 @@ extension NodePass {
     case .now(let event): retried[slot] = (allocation, history.keptByReplacement + [event])
     case .later(let due):
       occupied.insert(slot)
+      if allocation.value.hasFailedOnClosedNode(plan.state) { closed.insert(slot) }
       delayed.append((allocation, due))
       updates.ignore += 1
       updates.rescheduleLater += 1

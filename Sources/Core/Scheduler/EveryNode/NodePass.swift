@@ -92,6 +92,7 @@ struct NodePass {
     // What was told to leave its node, perhaps just now, proves nothing any more: nobody would ask again when it has ended.
     let current: [StoredAllocation] = allocations.map(\.value).filter {
       $0.runs(job) && !$0.isServerTerminal && !plan.stopped.contains($0.id) && !isLeftOut($0, plan)
+        && !$0.hasFailedOnClosedNode(plan.state)
     }
     outcome.outdated = outdated.count { !isLeftOut($0.value, plan) }
     outcome.nodes = occupied.subtracting(leftOut).subtracting(closed).count

@@ -76,6 +76,9 @@ extension StoredAllocation {
     return !isClientTerminal || clientStatus == .failed && state.node(nodeID)?.value.schedulingEligibility == .eligible
   }
 
+  /// Whether a system job's allocation has failed on a node that is drained, ineligible or lost by now, so that nothing replaces it.
+  func hasFailedOnClosedNode(_ state: StateReader) -> Bool { clientStatus == .failed && !isWantedOnItsNode(state) }
+
   /// An earlier version's failure may be on a node that the job has left since.
   fileprivate func isRetried(in job: Job, _ state: StateReader) -> Bool {
     runs(job) || state.evaluation(followupEvalID)?.value.status == .pending
