@@ -25,6 +25,7 @@ package struct Evidence {
     if job.spec.value.type == .system, state.node(allocation.nodeID) == nil { return false }
 
     if allocation.runs(job.spec.value), DeviceFaults.wasExcused(allocation) { return true }
+    if job.spec.value.type == .system, allocation.isCauseOfOpenHalt(state) { return true }
     if wasLastWriterInRollout(allocation) { return true }
 
     guard allocation.nextAllocation.isNone, allocation.desiredStatus == .run else { return false }

@@ -149,6 +149,15 @@ extension StoredAllocation {
     templateOrder.map { $0.request != 0 && ($0.verdict == .halt || $0.verdict == .wait) } ?? false
   }
 
+  /// Whether it has failed with a value while it served, and others of its group have had no turn since a halt.
+  func isCauseOfOpenHalt(_ state: StateReader) -> Bool {
+    guard clientStatus == .failed, !templates.failed.allSatisfy(blamelessValues.has) else { return false }
+
+    return state.allocations(ofJob: jobKey).lazy.map(\.value).contains {
+      $0.groupName == groupName && !$0.isTerminal && $0.wasHalted
+    }
+  }
+
   /// What it holds back. After a reboot only its order tells.
   fileprivate var heldChanges: [SourceChange] { templates.waiting + (wasHalted ? templateOrder?.changes ?? [] : []) }
 

@@ -23,7 +23,7 @@ extension Rollout {
       return last.isDown(state) && (runsProvenTasks(last, state) || last.hasNeverServedOnNewNode(state))
     }
 
-    leftOutNodes = Self.nodes(of: down, among: instances).sorted()
+    leftOutNodes = Self.nodes(of: down, among: instances, state).sorted()
   }
 
   /// A node that recovers before it is replaced loses something by the candidate, so it counts from then on. So does a node on which
@@ -52,17 +52,26 @@ extension Rollout {
         && (leftOut.contains(last.nodeID) || runsProvenTasks(last, state))
     }
 
-    return Self.nodes(of: down, among: instances)
+    return Self.nodes(of: down, among: instances, state)
   }
 
   /// Where a group is down on all nodes, that may be an outage of a moment. What still runs then keeps to the budget.
-  private static func nodes(of down: [StoredAllocation], among instances: [StoredAllocation]) -> Set<Identifier> {
+  private static func nodes(of down: [StoredAllocation], among instances: [StoredAllocation], _ state: StateReader)
+    -> Set<Identifier>
+  {
     let suspects = down.count == instances.count ? down.filter(\.isTerminal) : down
-    return Set(suspects.filter { !$0.isTakenByValue }.map(\.nodeID))
+    return Set(suspects.filter { !$0.isTakenByValue && !$0.followsHaltingFailure(state) }.map(\.nodeID))
   }
 }
 
 extension StoredAllocation {
+  /// Whether a template value has ended its instance's allocation. The replacements may have to start with that value too.
+  fileprivate func followsHaltingFailure(_ state: StateReader) -> Bool {
+    state.allocations(onNode: nodeID).lazy.map(\.value).contains {
+      $0.jobKey == jobKey && $0.groupName == groupName && $0.isCauseOfOpenHalt(state)
+    }
+  }
+
   /// Whether its node has joined after its version was submitted, and so never had an earlier one.
   fileprivate func hasNeverServedOnNewNode(_ state: StateReader) -> Bool {
     deploymentStatus?.healthy != true && state.node(nodeID)?.value.createIndex ?? 0 > job.value.jobModifyIndex ?? 0
