@@ -308,6 +308,7 @@ public struct State: Sendable {
     if let old, !old.value.isTerminal, allocation.isTerminal, !allocation.isStandby { leaveDeployment(allocation) }
     if let old, !old.value.isTerminal,
       allocation.isTerminal || allocation.job.value.version != old.value.job.value.version
+        || old.value.deploymentStatus?.healthy == false
     {
       recordInstance(leftBy: old.value, because: allocation.stopReason)
     }

@@ -34,7 +34,7 @@ extension State {
 
   // MARK: Instances
 
-  /// Updates an instance's record when its allocation ends or gets another version.
+  /// Updates an instance's record when its allocation ends, gets another version, or changes after it was found unhealthy.
   /// - Parameter allocation: as it was before that change.
   mutating func recordInstance(leftBy allocation: StoredAllocation, because reason: StopReason?) {
     guard allocation.job.value.isLongRunning, var job = currentJob(of: allocation), !job.isStopped else { return }
@@ -50,9 +50,24 @@ extension State {
       let hasNode = instance.node.isNone || reader.nodes[instance.node] != nil
 
       // Without a verdict, a task in a crash loop would pass.
-      let wasAvailable = allocation.hasPassedTrial && allocation.deploymentStatus?.healthy == true
+      let wasJudgedHealthy = allocation.hasPassedTrial && allocation.deploymentStatus?.healthy == true
 
-      guard wasAvailable, isNewest, hasNode else { return }
+      // A verdict is final, also for a slow start. Every report of a check or a task would have changed the record.
+      var hasServedAfterAll: Bool {
+        let condition = allocation.condition
+        let tasks = allocation.taskStates
+        guard allocation.clientStatus == .running, allocation.deploymentStatus?.healthy == false,
+          allocation.deploymentStatus?.canary != true, let group = allocation.group, let update = group.update
+        else { return false }
+
+        let runs = group.tasks.allSatisfy { $0.lifecycle != nil || tasks[$0.name]?.state == .running }
+        let hasReportedChecks = !condition.checks.isEmpty || group.allServices.allSatisfy(\.checks.isEmpty)
+        let passes = hasReportedChecks && condition.checks.allSatisfy { $0.status == .passing || $0.isReadiness }
+        return runs && passes && condition.unsettledTasks.isEmpty && update.healthCheck != "manual"
+          && reader.time - allocation.modifyTime >= update.minHealthyTime ?? .zero
+      }
+
+      guard wasJudgedHealthy || hasServedAfterAll, isNewest, hasNode else { return }
       job.lastAvailableVersions.set(instance, version)
     }
     reader.jobs.set(job.key, job)
