@@ -25,6 +25,8 @@ package struct DisruptionBudget {
       case steady
       /// It is being replaced or restarted, or has yet to prove itself.
       case changing
+      /// It has taken a new version without a stop, serves, and has yet to get its verdict.
+      case updatedInPlace
       /// It still serves, but a stop has been granted to it.
       case leaving
     }
@@ -38,12 +40,15 @@ package struct DisruptionBudget {
 
   private struct Tally {
     var changing: Int = 0
+    /// A part of `changing`.
+    var updatedInPlace: Int = 0
     var leaving: Int = 0
     var serving: Int = 0
     var available: Int = 0
 
     mutating func add(_ member: Member, times: Int) {
-      if member.role == .changing { changing += times }
+      if member.role == .changing || member.role == .updatedInPlace { changing += times }
+      if member.role == .updatedInPlace { updatedInPlace += times }
       if member.role == .leaving { leaving += times }
       if member.counts { serving += times }
       if member.counts, member.availability.isAvailable { available += times }
@@ -102,7 +107,12 @@ package struct DisruptionBudget {
     // In a move that overlaps, it is the replacement that changes.
     let isGranted: Bool = hasStandby || transition.migrate == true && allocation.nextAllocation.isNone
     if isGranted { return member.availability.mayServe ? .leaving : .changing }
-    return member.availability.isUnproven ? .changing : .steady
+    guard member.availability.isUnproven else { return .steady }
+
+    let isOlderThanVersion = allocation.createIndex < allocation.job.value.jobModifyIndex ?? 0
+    let lacksOnlyVerdict =
+      member.availability.serves && allocation.deploymentStatus?.healthy == nil && !allocation.condition.isVerifying
+    return isOlderThanVersion && lacksOnlyVerdict ? .updatedInPlace : .changing
   }
 
   /// 0 for one that is down or about to be, 1 for one that serves, 2 for one that is available.
@@ -127,8 +137,9 @@ package struct DisruptionBudget {
     // A template's turn ends by itself, so it is no reason to take an instance away for good.
     let isMissed: Bool = member.availability.mayServe || mayFindNoNode && member.allocation.value.hasTemplateTurn
 
-    // What has been granted to a serving instance waits for this one to be repaired, and must not hold that up.
-    guard isMissed else { return others.changing < maxParallel }
+    // What has been granted to a serving instance waits for this one to be repaired, and must not hold that up. Nor must
+    // the instances that a revert has only updated in place.
+    guard isMissed else { return others.changing - others.updatedInPlace < maxParallel }
     guard others.changing + others.leaving < maxParallel else { return false }
 
     // After an update in place all instances are unproven. Then it is enough that the others serve.
