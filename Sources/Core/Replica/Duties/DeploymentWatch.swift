@@ -145,7 +145,7 @@ public struct DeploymentWatch: Sendable {
         cause: .preparationFailed, random: &random)
     }
     if unhealthy.contains(where: { $0.progressDeadline == .zero })
-      || !unhealthy.isEmpty && Self.isGivenUp(deployment, state)
+      || !unhealthy.isEmpty && deployment.hasFinalFailure(state)
     {
       return failed(deployment, state, waits, "Failed due to unhealthy allocations", cause: .failed, random: &random)
     }
@@ -196,13 +196,6 @@ public struct DeploymentWatch: Sendable {
     var update: EvaluationUpdate = .init()
     update.evaluations = evaluations(deployment, state, &random)
     return update.evaluations.isEmpty ? nil : .evaluationUpdate(update)
-  }
-
-  /// Whether something of it is unhealthy that nothing will take the place of.
-  private static func isGivenUp(_ deployment: Deployment, _ state: StateReader) -> Bool {
-    state.allocations(ofDeployment: deployment.id).contains {
-      $0.value.deploymentStatus?.healthy == false && !$0.value.isStandby && !$0.value.mayBeTriedAgain
-    }
   }
 
   private func failed(

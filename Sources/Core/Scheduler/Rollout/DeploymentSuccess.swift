@@ -49,6 +49,17 @@ extension Deployment {
     Set(allocations.filter { $0.isStillHealthy(state) }.map(Instance.init)).count
   }
 
+  /// Whether an allocation is unhealthy that nothing will replace. Rule 4: one whose instance was down before says nothing about
+  /// the version, so the others are still updated, and the progress deadline ends the deployment.
+  package func hasFinalFailure(_ state: StateReader) -> Bool {
+    let rollouts = state.job(JobKey(namespace, jobID))?.rollouts.filter { $0.value.candidate == jobVersion } ?? [:]
+
+    return state.allocations(ofDeployment: id).lazy.map(\.value).contains {
+      guard $0.deploymentStatus?.healthy == false, !$0.isStandby, !$0.mayBeTriedAgain else { return false }
+      return $0.isCanary || rollouts[$0.groupName]?.downIndexes.contains(Int($0.nameIndex)) != true
+    }
+  }
+
   /// Whether all that it has placed is healthy, and the rest fits nowhere. A change of the count then cuts no trial short.
   package func lacksOnlyCapacity(_ state: StateReader) -> Bool {
     let isQueued = state.job(JobKey(namespace, jobID))?.queued.values.contains { $0 > 0 } == true
