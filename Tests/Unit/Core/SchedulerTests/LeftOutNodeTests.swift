@@ -104,6 +104,58 @@ import Testing
     #expect(web.cluster.deployment("web")?.status == .successful)
   }
 
+  @Test(arguments: [true, false]) func closingTheNodeOfAFailedCandidateReleasesTheDeployment(isLost: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    try web.run(ServingCluster.job("b", type: .system))
+    try web.prepare()
+
+    // The second failure has a delay.
+    let node = try #require(web.live.first { $0.version == 1 }).nodeID
+    for _ in 0..<2 {
+      try web.cluster.report(try #require(web.live.first { $0.nodeID == node }).id, .failed, healthy: false)
+      try web.evaluate()
+    }
+    #expect(web.releases == ["a", "a"])
+
+    if isLost { try web.cluster.setStatus(node, .down) } else { try web.beginDrain(node) }
+    try web.settle()
+    #expect(web.releases == ["b", "b"] && web.cluster.deployment("web")?.status == .successful)
+  }
+
+  @Test(arguments: [true, false]) func badValuesTakeOnlyOneNode(isBrokenByValue: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    let all = web.live
+    func value(_ mark: Int) -> [SourceChange] { [SourceChange(template: "t", source: "s", mark: mark)] }
+    func report(_ allocation: StoredAllocation, _ fill: (inout TemplateStatus) -> Void) throws {
+      var status = TemplateStatus()
+      fill(&status)
+      try web.report(allocation) { $0.condition?.templates = status }
+    }
+    func offer(_ mark: Int) throws -> [TemplateOrder.Verdict] {
+      for allocation in all[1...] {
+        try report(allocation) {
+          $0.waiting = value(mark)
+          $0.request = UInt64(mark)
+        }
+      }
+      var entry = TemplateOrders()
+      for group in TemplateTurns.ofGroups(of: all[0].jobKey, in: web.cluster.reader) { group.decide(into: &entry) }
+      try web.cluster.apply(.templateOrders(entry))
+      return entry.orders.map(\.verdict)
+    }
+
+    if isBrokenByValue { try report(all[0]) { $0.failed = value(1) } }
+    try web.cluster.report(all[0].id, .failed)
+    try web.evaluate()
+    try web.cluster.report(try #require(web.live.first { $0.nodeID == all[0].nodeID }).id, .failed)
+    try web.evaluate()
+    #expect(try offer(1) == (isBrokenByValue ? [.halt, .halt] : [.take]))
+
+    let first = try #require(web.cluster.reader.allocation(all[0].id)).value
+    #expect(Evidence(in: web.cluster.reader).includes(first) == isBrokenByValue)
+    if isBrokenByValue { #expect(try offer(2) == [.wait, .wait]) }
+  }
+
   @Test func aNodeThatIsDownOnAnUnprovenVersionCounts() throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system))
     try web.run(ServingCluster.job("b", type: .system) { $0.update?.maxParallel = 3 })

@@ -44,12 +44,7 @@ import Testing
 
   @Test(arguments: [true, false]) func eachInstanceReturnsToItsLastAvailableVersionUnlessItHasData(hasData: Bool) throws
   {
-    func job(_ release: String) -> Job {
-      ServingCluster.job(release, count: 3) {
-        $0.taskGroups[0].ephemeralDisk = EphemeralDisk()
-        $0.taskGroups[0].ephemeralDisk?.sticky = hasData
-      }
-    }
+    func job(_ release: String) -> Job { Self.job(release, count: 3, hasData: hasData) }
     var web = try ServingCluster(job("a"))
     try web.run(job("b"))
     try web.prepare()
@@ -154,6 +149,112 @@ import Testing
 
     let warnings = ServingCluster.job("a", count: 1).outageWarnings(in: web.cluster.reader)
     #expect(warnings.map { $0.contains(web.live[0].id.description.prefix(8)) } == (sick == 0 ? [true] : []))
+  }
+
+  private static func job(_ release: String, count: Int, hasData: Bool) -> Job {
+    ServingCluster.job(release, count: count) {
+      $0.taskGroups[0].ephemeralDisk = EphemeralDisk()
+      $0.taskGroups[0].ephemeralDisk?.sticky = hasData
+    }
+  }
+
+  @Test(arguments: [true, false]) func aLowerCountKeepsTheLowestIndexesOfAGroupWithData(hasData: Bool) throws {
+    var web = try ServingCluster(Self.job("a", count: 3, hasData: hasData))
+    try web.cluster.report(web.live[0].id, .failed)
+
+    let smaller = Self.job("a", count: 2, hasData: hasData)
+    #expect(smaller.outageWarnings(in: web.cluster.reader).map { $0.contains("index 0") } == (hasData ? [true] : []))
+    try web.run(smaller)
+    try web.settle()
+    #expect(web.live.map(\.nameIndex) == (hasData ? [0, 1] : [1, 2]))
+  }
+
+  @Test func aHighIndexThatHasOutlivedItsCountKeepsItsData() throws {
+    var web = try ServingCluster(Self.job("a", count: 3, hasData: false))
+    try web.cluster.report(web.live[0].id, .failed)
+    try web.run(Self.job("a", count: 2, hasData: false))
+    try web.settle()
+
+    try web.run(Self.job("a", count: 2, hasData: true))
+    try web.settle()
+    #expect(web.live.map(\.nameIndex) == [1, 2] && web.live.allSatisfy { $0.group?.keepsData == true })
+  }
+
+  @Test(arguments: [1, 60]) func aSlowStartCountsOnceItHasServedLongEnough(seconds: Int64) throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 1))
+    try web.run(ServingCluster.job("b", count: 1))
+    try web.prepare()
+    let slow = web.live[0]
+    try web.report(slow, passes: false, healthy: false)
+    try web.cluster.setDeployment(of: "web", .failed)
+
+    try web.report(slow, healthy: false)
+    web.cluster.now = web.cluster.now + .seconds(seconds)
+    try web.report(slow, passes: false, healthy: false)
+    try crash(slow, in: &web)
+    #expect(web.releases == [seconds == 60 ? "b" : "a"])
+  }
+
+  @Test(arguments: [true, false]) func theFinalFailureOfAnInstanceThatWasDownEndsNoDeployment(wasDown: Bool) throws {
+    func job(_ release: String) -> Job {
+      ServingCluster.job(release) {
+        $0.taskGroups[0].reschedulePolicy = ReschedulePolicy()
+        $0.taskGroups[0].reschedulePolicy?.attempts = 0
+        $0.taskGroups[0].reschedulePolicy?.unlimited = false
+      }
+    }
+    var web = try ServingCluster(job("a"))
+    if wasDown { try web.cluster.report(web.live[0].id, .failed) }
+    try web.run(job("b"))
+    try web.prepare()
+    #expect(web.releases == ["b", "a"])
+
+    try web.cluster.report(web.live[0].id, .failed, healthy: false)
+    #expect(web.cluster.deployment("web")?.hasFinalFailure(web.cluster.reader) == !wasDown)
+  }
+
+  @Test func aRevertRepairsTheBrokenInstanceBeforeTheOthersHaveTheirVerdicts() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 3))
+    try web.run(ServingCluster.job("b", count: 3))
+    try web.prepare()
+    try web.report(web.live[0], passes: false, healthy: false)
+
+    try web.run(ServingCluster.job("a", count: 3))
+    try web.prepare()
+    #expect(web.releases == ["a", "a", "a"] && web.live.allSatisfy { $0.deploymentStatus?.healthy == nil })
+  }
+
+  @Test func aVersionNeedsItsCanaryWhileOnlyTheOriginalOfAFailedMoveServes() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 1) { $0.update?.canary = 1 })
+    let original = web.live[0]
+    try web.drain(original.nodeID)
+    try web.prepare()
+    try web.cluster.report(try #require(web.live.first { $0.id != original.id }).id, .failed, healthy: false)
+
+    try web.run(ServingCluster.job("b", count: 1) { $0.update?.canary = 1 })
+    #expect(web.isLive(original))
+    #expect(web.live.filter { $0.version == 1 }.map(\.isCanary) == [true])
+  }
+
+  @Test(arguments: [3, 20]) func crashesSoonAfterEachVerdictAreNoProgress(minutesOfLife: Int64) throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    try web.run(ServingCluster.job("b"))
+    try web.prepare()
+
+    var stalls: [Bool] = []
+    for _ in 0..<6 {
+      let copy = web.live[0]
+      try web.report(copy, healthy: true)
+      let deployment = try #require(web.cluster.deployment("web"))
+      stalls.append(deployment.onlyRepeatsProgress(in: "web", resumedAt: nil, web.cluster.reader))
+
+      web.cluster.now = web.cluster.now + .minutes(minutesOfLife)
+      try web.cluster.report(copy.id, .failed, healthy: true)
+      try web.cluster.transition([copy.id]) { $0.forceReschedule = true }
+      web.cluster.now = web.cluster.now + .minutes(2)
+      try web.evaluate()
+    }
+    #expect(stalls == [false, false, false, false, false, minutesOfLife == 3])
   }
 
   @Test func aRenamedGroupGetsAWarning() throws {
