@@ -85,6 +85,7 @@ struct GroupReconciler {
     let successors: Successors = .init(allocations)
     var (kept, canaries) = sort(resumption.others, successors, into: &decision)
     let lastCopies = finishOverlaps(&kept, successors, into: &decision)
+    keepServingOriginals(&kept, into: &decision)
     reconcileReturned(&kept, into: &decision)
     giveUpNeedlessOriginals(&kept, into: &decision)
     let disconnected = kept.filter(\.kind.isDisconnected)

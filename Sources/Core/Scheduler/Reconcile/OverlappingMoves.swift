@@ -45,7 +45,7 @@ extension GroupReconciler {
     return lastCopies
   }
 
-  private func giveUp(_ successor: Shared<StoredAllocation>, into decision: inout GroupDecision) {
+  func giveUp(_ successor: Shared<StoredAllocation>, into decision: inout GroupDecision) {
     decision.stops.append((successor, .originalKept))
     decision.delayed.removeAll { $0.allocation === successor }
   }

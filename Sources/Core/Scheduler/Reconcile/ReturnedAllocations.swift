@@ -4,6 +4,26 @@ import State
 
 /// Allocations that were heard of again beside those that have stood in for them.
 extension GroupReconciler {
+  /// Rule 3: a failed or paused rollout takes no further serving instance. So its copy gives way, if it is down, to an original
+  /// of an older version that is back and serves.
+  func keepServingOriginals(_ kept: inout [Kept], into decision: inout GroupDecision) {
+    guard isHalted, let state = state?.value else { return }
+
+    let down = kept.filter { isCurrent($0.allocation.value) && $0.allocation.value.isDown(state) }
+    for copy in down {
+      let hasServingOriginal = kept.contains { other in
+        guard other.index == copy.index, case .live = other.kind, !isCurrent(other.allocation.value) else {
+          return false
+        }
+        return Availability(of: other.allocation.value, ignoresChecks: false, state).serves
+      }
+      guard hasServingOriginal else { continue }
+
+      giveUp(copy.allocation, into: &decision)
+      kept.removeAll { $0.allocation === copy.allocation }
+    }
+  }
+
   /// Decides between allocations that were heard of again and those that have run in their place.
   func reconcileReturned(_ kept: inout [Kept], into decision: inout GroupDecision) {
     // A voluntary move of the replacement waits for this decision, which may make it needless.

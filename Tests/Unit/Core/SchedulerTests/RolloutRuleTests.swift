@@ -257,6 +257,29 @@ import Testing
     #expect(stalls == [false, false, false, false, false, minutesOfLife == 3])
   }
 
+  @Test(arguments: [true, false]) func aFailedVersionDisplacesAReturningOriginalOnlyIfItServes(serves: Bool) throws {
+    func job(_ release: String) -> Job {
+      ServingCluster.job(release, count: 1) {
+        $0.taskGroups[0].disconnect = DisconnectStrategy()
+        $0.taskGroups[0].disconnect?.lostAfter = .minutes(10)
+      }
+    }
+    var web = try ServingCluster(job("a"))
+    let original = web.live[0]
+    try web.cluster.setStatus(original.nodeID, .disconnected)
+    try web.settle()
+
+    try web.run(job("b"))
+    try web.prepare()
+    try web.report(try #require(web.live.first { $0.version == 1 }), passes: serves, healthy: serves)
+    try web.cluster.setDeployment(of: "web", .failed)
+
+    try web.cluster.setStatus(original.nodeID, .ready)
+    try web.report(original, healthy: true)
+    try web.settle()
+    #expect(web.releases == [serves ? "b" : "a"] && web.isLive(original) == !serves)
+  }
+
   @Test func aRenamedGroupGetsAWarning() throws {
     let web = try ServingCluster(ServingCluster.job("a"))
     let renamed = ServingCluster.job("a") { $0.taskGroups[0].name = "front" }
