@@ -190,7 +190,7 @@ extension StoredAllocation {
   }
 
   /// The values that it got while it was down, and the newer ones for which its node has cut that turn short.
-  fileprivate var blamelessValues: [SourceChange] {
+  var blamelessValues: [SourceChange] {
     guard let order = templateOrder, order.verdict == .take, order.changes.allSatisfy(valuesTriedWhileDown.has) else {
       return valuesTriedWhileDown
     }

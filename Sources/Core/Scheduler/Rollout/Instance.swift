@@ -56,7 +56,7 @@ extension StoredAllocation {
     guard !valuesTriedWhileDown.isEmpty, hasTemplateTurn || isBrokenByTemplate else { return false }
 
     let values = templates.phase == .idle ? templates.waiting : templates.taken
-    return values.allSatisfy(valuesTriedWhileDown.has)
+    return values.allSatisfy(blamelessValues.has)
   }
 
   /// Whether a template value may be why it does not serve.

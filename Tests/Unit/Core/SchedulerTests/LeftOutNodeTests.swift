@@ -122,38 +122,63 @@ import Testing
     #expect(web.releases == ["b", "b"] && web.cluster.deployment("web")?.status == .successful)
   }
 
+  private func value(_ mark: Int) -> [SourceChange] { [SourceChange(template: "t", source: "s", mark: mark)] }
+
+  private func report(
+    _ allocation: StoredAllocation, passes: Bool = true, in web: inout ServingCluster,
+    _ fill: (inout TemplateStatus) -> Void
+  ) throws {
+    var status = TemplateStatus()
+    fill(&status)
+    try web.report(allocation, passes: passes) { $0.condition?.templates = status }
+  }
+
+  /// Has allocations ask for a turn with a value, and returns the verdicts.
+  private func offer(_ mark: Int, to asking: [StoredAllocation], passes: Bool = true, in web: inout ServingCluster)
+    throws
+    -> [TemplateOrder.Verdict]
+  {
+    for allocation in asking {
+      try report(allocation, passes: passes, in: &web) {
+        $0.waiting = value(mark)
+        $0.request = UInt64(mark)
+      }
+    }
+
+    var entry = TemplateOrders()
+    for group in TemplateTurns.ofGroups(of: asking[0].jobKey, in: web.cluster.reader) { group.decide(into: &entry) }
+    try web.cluster.apply(.templateOrders(entry))
+    return entry.orders.map(\.verdict)
+  }
+
+  @Test func aSickNodeStaysLeftOutWhenItTakesTheNextValueByItself() throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    let all = web.live
+    #expect(try offer(1, to: [all[0]], passes: false, in: &web) == [.take])
+
+    try report(all[0], passes: false, in: &web) {
+      $0.phase = .broken
+      $0.taken = value(2)
+      $0.failed = value(1) + value(2)
+    }
+    #expect(try offer(2, to: Array(all[1...]), in: &web) == [.take])
+  }
+
   @Test(arguments: [true, false]) func badValuesTakeOnlyOneNode(isBrokenByValue: Bool) throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system))
     let all = web.live
-    func value(_ mark: Int) -> [SourceChange] { [SourceChange(template: "t", source: "s", mark: mark)] }
-    func report(_ allocation: StoredAllocation, _ fill: (inout TemplateStatus) -> Void) throws {
-      var status = TemplateStatus()
-      fill(&status)
-      try web.report(allocation) { $0.condition?.templates = status }
-    }
-    func offer(_ mark: Int) throws -> [TemplateOrder.Verdict] {
-      for allocation in all[1...] {
-        try report(allocation) {
-          $0.waiting = value(mark)
-          $0.request = UInt64(mark)
-        }
-      }
-      var entry = TemplateOrders()
-      for group in TemplateTurns.ofGroups(of: all[0].jobKey, in: web.cluster.reader) { group.decide(into: &entry) }
-      try web.cluster.apply(.templateOrders(entry))
-      return entry.orders.map(\.verdict)
-    }
+    let others = Array(all[1...])
 
-    if isBrokenByValue { try report(all[0]) { $0.failed = value(1) } }
+    if isBrokenByValue { try report(all[0], in: &web) { $0.failed = value(1) } }
     try web.cluster.report(all[0].id, .failed)
     try web.evaluate()
     try web.cluster.report(try #require(web.live.first { $0.nodeID == all[0].nodeID }).id, .failed)
     try web.evaluate()
-    #expect(try offer(1) == (isBrokenByValue ? [.halt, .halt] : [.take]))
+    #expect(try offer(1, to: others, in: &web) == (isBrokenByValue ? [.halt, .halt] : [.take]))
 
     let first = try #require(web.cluster.reader.allocation(all[0].id)).value
     #expect(Evidence(in: web.cluster.reader).includes(first) == isBrokenByValue)
-    if isBrokenByValue { #expect(try offer(2) == [.wait, .wait]) }
+    if isBrokenByValue { #expect(try offer(2, to: others, in: &web) == [.wait, .wait]) }
   }
 
   @Test func aNodeThatIsDownOnAnUnprovenVersionCounts() throws {
