@@ -94,6 +94,23 @@ final class GroupStatus {
     explainRefusal(of: regular, outdated: outdated)
 
     addOperatorStep()
+    addFailedDeployment(among: regular)
+  }
+
+  /// The fault of an earlier version's allocation must not hide that the version which might mend it has failed.
+  private func addFailedDeployment(among live: [Shared<StoredAllocation>]) {
+    guard let deployment, deployment.status == .failed, deployment.taskGroups[counts.name] != nil, let condition,
+      condition.severity == .fault,
+      live.contains(where: { $0.value.id == condition.allocation && $0.value.job.value.version != version })
+    else { return }
+
+    counts.reason += "; " + sentence(forFailed: deployment)
+  }
+
+  private func sentence(forFailed deployment: Deployment) -> String {
+    let cause: String = deployment.failures.first.map { ": \($0.reason)" } ?? ""
+    return "an earlier version still runs, because the deployment of version \(deployment.jobVersion) failed\(cause)"
+      + "; \(job.remedyForFailedDeployment)"
   }
 
   /// A graver condition must not hide that the deployment waits for the operator.
@@ -412,13 +429,8 @@ final class GroupStatus {
 
     guard let deployment, let group = deployment.taskGroups[counts.name] else { return }
     if deployment.status == .failed, outdated > 0 {
-      let cause: String = deployment.failures.first.map { ": \($0.reason)" } ?? ""
-      let remedy: String = job.remedyForFailedDeployment
-      note(
-        HealthCondition(
-          .impaired,
-          "an earlier version still runs, because the deployment of version \(deployment.jobVersion) failed\(cause)"
-            + "; \(remedy)"))
+      let text: String = sentence(forFailed: deployment)
+      note(HealthCondition(.impaired, text))
     } else if deployment.status == .pending || deployment.status == .blocked {
       note(HealthCondition(.rollout, "the deployment waits for other regions"))
     } else if let pause = deployment.operatorStep(for: counts.name, state) {
