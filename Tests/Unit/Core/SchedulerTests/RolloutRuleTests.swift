@@ -44,12 +44,7 @@ import Testing
 
   @Test(arguments: [true, false]) func eachInstanceReturnsToItsLastAvailableVersionUnlessItHasData(hasData: Bool) throws
   {
-    func job(_ release: String) -> Job {
-      ServingCluster.job(release, count: 3) {
-        $0.taskGroups[0].ephemeralDisk = EphemeralDisk()
-        $0.taskGroups[0].ephemeralDisk?.sticky = hasData
-      }
-    }
+    func job(_ release: String) -> Job { Self.job(release, count: 3, hasData: hasData) }
     var web = try ServingCluster(job("a"))
     try web.run(job("b"))
     try web.prepare()
@@ -83,6 +78,41 @@ import Testing
     try web.run(ServingCluster.job("c"))
     try web.settle()
     #expect(web.stored?.lastAvailableVersions.isEmpty == true)
+  }
+
+  @Test func garbageCollectionHandsNoVolumeBackToAnOlderVersion() throws {
+    func job(_ release: String) -> Job {
+      var volume = VolumeRequest()
+      volume.name = "data"
+      volume.type = "host"
+      volume.source = "data"
+      return ServingCluster.job(release, count: 1) { $0.taskGroups[0].volumes["data"] = volume }
+    }
+    func collect(_ cluster: inout Cluster) throws {
+      let evidence = Evidence(in: cluster.reader)
+      var reaping = Reaping()
+      reaping.allocations = cluster.allocations("web").filter { $0.isClientTerminal && !evidence.includes($0) }.map(
+        \.id)
+      try cluster.apply(.reaping(reaping))
+    }
+
+    var node = makeNode(2)
+    node.hostVolumes["data"] = HostVolumeInfo()
+    var web = try ServingCluster(job("a"), nodes: 1)
+    try web.cluster.add(node)
+    try web.settle()
+    try web.run(job("b"))
+    try web.cluster.setDeployment(of: "web", .failed)
+    #expect(web.releases == ["b"])
+
+    try web.cluster.setStatus(node.id, .down)
+    try web.settle()
+    try collect(&web.cluster)
+
+    try web.cluster.setStatus(node.id, .ready)
+    try web.evaluate()
+    try collect(&web.cluster)
+    #expect(web.releases == ["b"] && web.cluster.allocations("web").count == 1)
   }
 
   @Test func aNodeThatWasLeftOutReturnsToTheProvenVersionToo() throws {
@@ -119,6 +149,135 @@ import Testing
 
     let warnings = ServingCluster.job("a", count: 1).outageWarnings(in: web.cluster.reader)
     #expect(warnings.map { $0.contains(web.live[0].id.description.prefix(8)) } == (sick == 0 ? [true] : []))
+  }
+
+  private static func job(_ release: String, count: Int, hasData: Bool) -> Job {
+    ServingCluster.job(release, count: count) {
+      $0.taskGroups[0].ephemeralDisk = EphemeralDisk()
+      $0.taskGroups[0].ephemeralDisk?.sticky = hasData
+    }
+  }
+
+  @Test(arguments: [true, false]) func aLowerCountKeepsTheLowestIndexesOfAGroupWithData(hasData: Bool) throws {
+    var web = try ServingCluster(Self.job("a", count: 3, hasData: hasData))
+    try web.cluster.report(web.live[0].id, .failed)
+
+    let smaller = Self.job("a", count: 2, hasData: hasData)
+    #expect(smaller.outageWarnings(in: web.cluster.reader).map { $0.contains("index 0") } == (hasData ? [true] : []))
+    try web.run(smaller)
+    try web.settle()
+    #expect(web.live.map(\.nameIndex) == (hasData ? [0, 1] : [1, 2]))
+  }
+
+  @Test func aHighIndexThatHasOutlivedItsCountKeepsItsData() throws {
+    var web = try ServingCluster(Self.job("a", count: 3, hasData: false))
+    try web.cluster.report(web.live[0].id, .failed)
+    try web.run(Self.job("a", count: 2, hasData: false))
+    try web.settle()
+
+    try web.run(Self.job("a", count: 2, hasData: true))
+    try web.settle()
+    #expect(web.live.map(\.nameIndex) == [1, 2] && web.live.allSatisfy { $0.group?.keepsData == true })
+  }
+
+  @Test(arguments: [1, 60]) func aSlowStartCountsOnceItHasServedLongEnough(seconds: Int64) throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 1))
+    try web.run(ServingCluster.job("b", count: 1))
+    try web.prepare()
+    let slow = web.live[0]
+    try web.report(slow, passes: false, healthy: false)
+    try web.cluster.setDeployment(of: "web", .failed)
+
+    try web.report(slow, healthy: false)
+    web.cluster.now = web.cluster.now + .seconds(seconds)
+    try web.report(slow, passes: false, healthy: false)
+    try crash(slow, in: &web)
+    #expect(web.releases == [seconds == 60 ? "b" : "a"])
+  }
+
+  @Test(arguments: [true, false]) func theFinalFailureOfAnInstanceThatWasDownEndsNoDeployment(wasDown: Bool) throws {
+    func job(_ release: String) -> Job {
+      ServingCluster.job(release) {
+        $0.taskGroups[0].reschedulePolicy = ReschedulePolicy()
+        $0.taskGroups[0].reschedulePolicy?.attempts = 0
+        $0.taskGroups[0].reschedulePolicy?.unlimited = false
+      }
+    }
+    var web = try ServingCluster(job("a"))
+    if wasDown { try web.cluster.report(web.live[0].id, .failed) }
+    try web.run(job("b"))
+    try web.prepare()
+    #expect(web.releases == ["b", "a"])
+
+    try web.cluster.report(web.live[0].id, .failed, healthy: false)
+    #expect(web.cluster.deployment("web")?.hasFinalFailure(web.cluster.reader) == !wasDown)
+  }
+
+  @Test func aRevertRepairsTheBrokenInstanceBeforeTheOthersHaveTheirVerdicts() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 3))
+    try web.run(ServingCluster.job("b", count: 3))
+    try web.prepare()
+    try web.report(web.live[0], passes: false, healthy: false)
+
+    try web.run(ServingCluster.job("a", count: 3))
+    try web.prepare()
+    #expect(web.releases == ["a", "a", "a"] && web.live.allSatisfy { $0.deploymentStatus?.healthy == nil })
+  }
+
+  @Test func aVersionNeedsItsCanaryWhileOnlyTheOriginalOfAFailedMoveServes() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 1) { $0.update?.canary = 1 })
+    let original = web.live[0]
+    try web.drain(original.nodeID)
+    try web.prepare()
+    try web.cluster.report(try #require(web.live.first { $0.id != original.id }).id, .failed, healthy: false)
+
+    try web.run(ServingCluster.job("b", count: 1) { $0.update?.canary = 1 })
+    #expect(web.isLive(original))
+    #expect(web.live.filter { $0.version == 1 }.map(\.isCanary) == [true])
+  }
+
+  @Test(arguments: [3, 20]) func crashesSoonAfterEachVerdictAreNoProgress(minutesOfLife: Int64) throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    try web.run(ServingCluster.job("b"))
+    try web.prepare()
+
+    var stalls: [Bool] = []
+    for _ in 0..<6 {
+      let copy = web.live[0]
+      try web.report(copy, healthy: true)
+      let deployment = try #require(web.cluster.deployment("web"))
+      stalls.append(deployment.onlyRepeatsProgress(in: "web", resumedAt: nil, web.cluster.reader))
+
+      web.cluster.now = web.cluster.now + .minutes(minutesOfLife)
+      try web.cluster.report(copy.id, .failed, healthy: true)
+      try web.cluster.transition([copy.id]) { $0.forceReschedule = true }
+      web.cluster.now = web.cluster.now + .minutes(2)
+      try web.evaluate()
+    }
+    #expect(stalls == [false, false, false, false, false, minutesOfLife == 3])
+  }
+
+  @Test(arguments: [true, false]) func aFailedVersionDisplacesAReturningOriginalOnlyIfItServes(serves: Bool) throws {
+    func job(_ release: String) -> Job {
+      ServingCluster.job(release, count: 1) {
+        $0.taskGroups[0].disconnect = DisconnectStrategy()
+        $0.taskGroups[0].disconnect?.lostAfter = .minutes(10)
+      }
+    }
+    var web = try ServingCluster(job("a"))
+    let original = web.live[0]
+    try web.cluster.setStatus(original.nodeID, .disconnected)
+    try web.settle()
+
+    try web.run(job("b"))
+    try web.prepare()
+    try web.report(try #require(web.live.first { $0.version == 1 }), passes: serves, healthy: serves)
+    try web.cluster.setDeployment(of: "web", .failed)
+
+    try web.cluster.setStatus(original.nodeID, .ready)
+    try web.report(original, healthy: true)
+    try web.settle()
+    #expect(web.releases == [serves ? "b" : "a"] && web.isLive(original) == !serves)
   }
 
   @Test func aRenamedGroupGetsAWarning() throws {
