@@ -74,11 +74,7 @@ extension AllocationRunner {
       if try await notes.rescuedDisk(of: source)?.hasData == true { return true }
 
       guard let note = try await notes.note(about: source), note.target != id else { return false }
-      if note.overrulesServers(restoredAt: restoredAt) { return true }
-
-      // Two restores of one snapshot can have the same index. Only the receiver can then tell whether it got the data.
-      let createIndex = await context.disks.runner(source)?.allocation.createIndex ?? 0
-      return createIndex < restoredAt
+      return note.overrulesServers(restoredAt: restoredAt)
     } catch {
       log.warn("failed to read the notes of hand-overs, asking the servers for the disk", ["error": "\(error)"])
       return true

@@ -81,6 +81,51 @@ import Testing
     }
   }
 
+  /// Each restore is made on new servers, which know nothing of the one before. The disk moves between the two.
+  @Test func aSecondRestoreOfOneSnapshotDoesNotResumeFromTheOlderCopy() async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await MovingCluster(scratch)
+      let server = cluster.server
+      let user = Operator(agent: server)
+      func restoreOnNewServer() async throws {
+        for agent in cluster.clients + [server] { try await agent.kill() }
+        try Files.removeTree("\(server.dataFolder)/server")
+        try await server.start()
+        try await user.expect("serai operator snapshot restore night.snap")
+      }
+
+      let group = """
+        ephemeral_disk {
+          migrate  = true
+          required = true
+        }
+        update { min_healthy_time = "100ms" }
+        migrate { min_healthy_time = "100ms" }
+        """
+      try scratch.write("db.hcl", shellJob("db", script: "exec sleep 600", group: group))
+      try await user.expect("serai volume delete -type host \(cluster.id)")
+      try await user.expect("serai node eligibility -disable two; serai job run db.hcl")
+      try await user.expect("serai node eligibility -enable two; serai operator snapshot save night.snap")
+      let first = try await server.allocation(of: "db", being: "running")
+
+      try await restoreOnNewServer()
+      for client in cluster.clients { try await client.start() }
+      try await user.expect("serai node drain -enable -yes one")
+      _ = try await server.allocation(of: "db", "runs on the other node") {
+        $0.id != first.id && $0.status == "running"
+      }
+
+      try await restoreOnNewServer()
+      try await user.expect("serai operator api -X PUT /v1/node/\(cluster.nodes[1])/purge </dev/null")
+      try await cluster.clients[0].start()
+
+      let heir = try await server.allocation(of: "db", "has decided about its disk") {
+        $0.id != first.id && ($0.status == "running" || $0.task.messages("Driver").joined().contains("cannot send it"))
+      }
+      #expect(heir.status == "pending")
+    }
+  }
+
   /// The job counts its starts on the volume and on a required disk. Both move after the snapshot.
   @Test(arguments: [false, true]) func dataThatHasMovedIsFoundAfterARestore(isHolderGone: Bool) async throws {
     try await Scratch.with { scratch in

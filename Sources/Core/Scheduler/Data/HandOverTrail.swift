@@ -86,8 +86,8 @@ package struct HandOverTrail: Sendable {
     let wasInterrupted = copies.count > 1 && copies.last?.condition == .partial
     var steps = copies.count - (wasInterrupted ? 2 : 1)
 
-    // So has one that the servers saw begin and not end, unless a receiver has the data. That happens when new servers are
-    // restored from the same snapshot a second time, because both restores then have the same index.
+    // So has one that the servers saw begin and not end, unless a receiver has the data. An enforced disk is renamed before the
+    // servers hear of that.
     let hasArrived = [.complete, .inAllocation].contains(copies[steps].condition)
     let mayStillTell = copies[steps].condition == .unknown && state.node(copies[steps].nodeID)?.value.status == .ready
     let failed = copies.firstIndex { $0.handOver?.overrulesServers(restoredAt: restoredAt) == false }

@@ -61,11 +61,8 @@ enum SnapshotFile {
     return Contents(state: try decoder.finish(), membership: membership, keyRing: sealed)
   }
 
-  /// Whether a piece is the server's own and not the state's.
-  static func isMetadata(_ chunk: [UInt8]) -> Bool { decode(chunk) != nil || keyRing(in: chunk) != nil }
-
   /// The sealed key ring, if this is its piece.
-  static func keyRing(in chunk: [UInt8]) -> SealedKeyRing? {
+  private static func keyRing(in chunk: [UInt8]) -> SealedKeyRing? {
     payload(of: chunk, tag: keyRingTag).flatMap { try? Binary.decode(SealedKeyRing.self, from: $0) }
   }
 

@@ -1,3 +1,4 @@
+internal import Codec
 internal import Glibc
 internal import Linux
 internal import Raft
@@ -14,27 +15,20 @@ extension ServerDisk {
     return (file, try await blocking { try SnapshotFile.save(order, keyRing: keyRing, to: file.path).size })
   }
 
-  /// The state's pieces in a snapshot's file, and its key ring if it has one.
+  /// Returns the pieces that restore a snapshot's file at `now`, and its key ring if it has one.
   /// - Throws: `ServerError` for a file that is none, or not whole; `ServerError` naming what to do.
-  func pieces(of file: [UInt8]) async throws -> (pieces: [[UInt8]], keyRing: SealedKeyRing?) {
+  func pieces(of file: [UInt8], restoredAt now: Timestamp) async throws -> (pieces: [[UInt8]], keyRing: SealedKeyRing?)
+  {
     try await blocking { [copy = TemporaryFile(path(for: "import"))] in
       // A database is none either: SQLite is not given files that come over the network.
       guard let position = SnapshotFormat.position(inHeader: file) else {
         throw ServerError(.invalid, "this is not a snapshot: `serai operator snapshot save` makes one")
       }
       try Files.replace(copy.path, with: file, permissions: 0o600)
-      var pieces: [[UInt8]] = []
-      var keyRing: SealedKeyRing?
+
+      let contents: SnapshotFile.Contents
       do {
-        var reader = try SnapshotReader(SnapshotDescription(position: position, path: copy.path))
-        var decoder = StateDecoder()
-        while let chunk = try reader.next() {
-          keyRing = SnapshotFile.keyRing(in: chunk) ?? keyRing
-          guard !SnapshotFile.isMetadata(chunk) else { continue }
-          try decoder.add(chunk)
-          pieces.append(chunk)
-        }
-        _ = try decoder.finish()
+        contents = try SnapshotFile.read(SnapshotDescription(position: position, path: copy.path))
       } catch let error as StorageError where error.reason == .corrupt {
         // It came like that: what the store advises against is a bad disk here.
         throw ServerError(
@@ -44,8 +38,34 @@ extension ServerDisk {
       } catch {
         throw ServerError(.invalid, "failed to restore the snapshot: \(error)")
       }
-      return (pieces, keyRing)
+
+      var encoder = StateEncoder(try contents.state.withIndexAdvanced(to: now).reader)
+      var pieces: [[UInt8]] = []
+      while let piece = encoder.next() { pieces.append(piece) }
+      return (pieces, contents.keyRing)
     }
+  }
+}
+
+extension State {
+  /// No cluster gets this far, and the indexes after it cannot overflow.
+  private static let highestRestorableIndex: UInt64 = 1 << 62
+
+  /// Returns a snapshot's state with its index raised by one for each millisecond of its age.
+  ///
+  /// Nodes recognize a restore by its index. New servers know nothing of the lost ones, so without this every restore of one
+  /// snapshot would get the same index. A node would then miss the second restore, and resume from data that it has handed on.
+  fileprivate func withIndexAdvanced(to now: Timestamp) throws -> State {
+    guard reader.index < Self.highestRestorableIndex else {
+      throw ServerError(.invalid, "the snapshot has the impossible index \(reader.index): use another one")
+    }
+
+    // A clock that is behind the snapshot's tells two restores apart just as well.
+    let age = (now - reader.time).count.magnitude / Nanoseconds.milliseconds(1).count.magnitude
+
+    var advanced = self
+    _ = try advanced.apply(.noOperation, index: reader.index + 1 + age, time: reader.time).get()
+    return advanced
   }
 }
 

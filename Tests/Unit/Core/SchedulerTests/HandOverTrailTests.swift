@@ -92,7 +92,7 @@ import Testing
     }
   }
 
-  @Test func aSecondRestoreWithTheSameIndexFindsTheNewestCopy() throws {
+  @Test func aReceiverThatHasTheDataCountsBeforeTheServersKnow() throws {
     var rescued = answer(1, .complete, sentTo: 2)
     rescued.handOver?.restoredAt = Self.restoredAt
 
