@@ -20,6 +20,7 @@ import Testing
         return text.contains("the tour's exit status is") ? text : nil
       }
       #expect(output.hasSuffix("the tour's exit status is 0\n"), "\(output)")
+      #expect(output.contains("was found after a last move and a restore"), "\(output)")
     }
   }
 }

@@ -61,7 +61,7 @@ class Cluster:
             if number not in late:
                 node.power_on()
         self.require("the nodes are ready", lambda: all(self._is_ready(node) for node in self.nodes if node.is_running))
-        if any(step["Action"] == "moveVolume" for step in steps):
+        if not self.is_nomad:
             self._create_volume()
 
     def machines_of(self, step: Record) -> list[Machine]:

@@ -170,7 +170,10 @@ class Commands:
             case "makeIneligible":
                 return lambda: api.put(f"node/{node}/eligibility", {"Eligibility": "ineligible"})
             case "moveVolume":
-                return lambda: api.put(f"volume/host/{self._cluster.volume}/move?node_id={node}")
+                # If the volume is there already, the scheduler chooses another node.
+                volume = f"volume/host/{self._cluster.volume}"
+                query = "" if api.get(volume)["NodeID"] == node else f"?node_id={node}"
+                return lambda: api.put(f"{volume}/move{query}")
             case _:
                 return lambda: api.put(f"client/gc?node_id={node}")
 

@@ -23,6 +23,9 @@ class Observer:
 
     def __init__(self, cluster: Cluster, history: History) -> None:
         self.stalls: int = 0
+        self.volume_moves: int = 0
+        # The dynamic volume is created on the first node.
+        self._volume_node: int = 0
         self._cluster: Cluster = cluster
         self._history: History = history
         self._reader: ViewReader = ViewReader(has_health=not cluster.is_nomad, volume=cluster.volume)
@@ -46,6 +49,7 @@ class Observer:
                 # The API has no transactions. But if two readings agree, all of it was true between them.
                 if self._last_reading == previous:
                     self._history.record("View", {"Time": began} | previous)
+                    self._count_move(previous["VolumeNode"])
                     return True
         return False
 
@@ -58,6 +62,11 @@ class Observer:
         finally:
             self._last_server_fault = self._history.now()
             self._server_faults.remove(step)
+
+    def _count_move(self, node: int | None) -> None:
+        if node is not None and node != self._volume_node:
+            self._volume_node = node
+            self.volume_moves += 1
 
     def _read(self) -> Record:
         began = self._history.now()

@@ -23,6 +23,7 @@ from machine import AgentPanic  # noqa: E402
 from observer import Observer  # noqa: E402
 from terminal import Terminal  # noqa: E402
 from threads import spawn, supervise  # noqa: E402
+from volume import Volume  # noqa: E402
 from witness import Witness  # noqa: E402
 
 # A cluster can look settled just after a fault, before a deadline has passed or a periodic launch is missed.
@@ -103,6 +104,14 @@ def judge_exits(terminal: Terminal, history: History, faults: Faults) -> Verdict
     return verdict
 
 
+def judge_volume(cluster: Cluster, observer: Observer, witness: Witness, program: Path) -> None:
+    """Raises if the dynamic volume has lost a write, or if the servers have lost the volume."""
+    moves = observer.volume_moves
+    volume = Volume(cluster, witness)
+    ending = "was found after a last move and a restore" if volume.move_and_restore(program) else "was unavailable at the end"
+    print(f"  the volume changed its node {moves} times in the scenario, {ending}, and has all {volume.check_writes()} writes")
+
+
 def main() -> int:
     parser = argument_parser(__doc__)
     parser.add_argument("folder", type=Path, help="the round's folder, with results/scenario.json")
@@ -128,6 +137,7 @@ def main() -> int:
         if verdict == Verdict.KEPT and not cluster.is_nomad:
             cluster.require("the services are restarted", lambda: terminal.restart_services(API(cluster.leader().address, TIMEOUT_SECONDS)))
             verdict = judge_exits(terminal, history, faults)
+            judge_volume(cluster, observer, witness, options.folder / "task")
     except Exception as error:
         history.copy_to(results / history.path.name)
 

@@ -3,6 +3,7 @@
 // The task "main" sends what it does to witness.py, as TaskObservation in JSON, and takes one-letter orders from it.
 #define _GNU_SOURCE
 #include <err.h>
+#include <fcntl.h>
 #include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
@@ -20,6 +21,8 @@ enum { HOOK_MS = 200, CRASH_MS = 300, REQUEST_MS = 500 };
 enum order { WORK = 'w', FAIL_CHECK = 'f', CRASH = 'c' };
 
 static int witness;
+// A file on the dynamic volume, if the task has that. volume.py looks there for every token that was reported.
+static int journal = -1;
 
 static long long now_ms(void) {
   struct timespec time;
@@ -76,10 +79,19 @@ static void report_start(void) {
   report("started", token);
 }
 
+static void open_journal(void) {
+  if (strcmp(setting("VOLUME"), "movable") != 0) return;
+
+  journal = open("../main/volume/journal", O_WRONLY | O_CREAT | O_APPEND, 0644);
+  if (journal < 0) err(2, "open the journal");
+}
+
 // The directory may have been deleted under the task. Then nothing was written, and nothing is reported.
 static void write_token(const char *occasion) {
   char token[64];
   snprintf(token, sizeof token, "%.8s-%lld-%s", setting("NOMAD_ALLOC_ID"), now_ms(), occasion);
+
+  if (journal >= 0 && dprintf(journal, "%s\n", token) < 0) err(2, "write to the journal");
 
   FILE *file = fopen("data/token.new", "w");
   if (!file) return;
@@ -161,6 +173,7 @@ int main(int count, char **arguments) {
   if (chdir(setting("NOMAD_ALLOC_DIR")) < 0) err(2, "enter NOMAD_ALLOC_DIR");
   connect_to_witness();
   report_start();
+  open_journal();
   write_token("start");
   work(signals);
 

@@ -34,6 +34,7 @@ class Task:
         self.release: int = int(environment["RELEASE"])
         self.flaw: str = environment["FLAW"]
         self.value: int | None = int(environment["VALUE"]) if environment["VALUE"] else None
+        self.has_dynamic_volume: bool = environment["VOLUME"] == "movable"
 
         if environment["MOUNT"] != MOUNTS[environment["VOLUME"]]:
             raise RuntimeError(f"a task has the wrong access to its volume: {greeting}")
@@ -73,6 +74,7 @@ class Witness:
         self._history: History = history
         self._conditions: Conditions = Conditions()
         self._running: set[Task] = set()
+        self._volume_tokens: set[str] = set()
         self._lock: threading.Lock = threading.Lock()
         for node, path in enumerate(sockets):
             listener = socket.socket(socket.AF_UNIX)
@@ -96,6 +98,16 @@ class Witness:
         """Whether all tasks of a node have ended or got their signal."""
         with self._lock:
             return all(task.node != node for task in self._running)
+
+    def allocations(self, job: str, node: int) -> set[str]:
+        """The allocations of a job whose tasks run on this node."""
+        with self._lock:
+            return {task.allocation for task in self._running if task.job == job and task.node == node}
+
+    def volume_tokens(self) -> set[str]:
+        """What tasks have written to the dynamic volume."""
+        with self._lock:
+            return set(self._volume_tokens)
 
     @contextlib.contextmanager
     def changing(self) -> Iterator[Conditions]:
@@ -126,6 +138,9 @@ class Witness:
 
             for event in map(json.loads, lines):
                 self._record(task, event)
+                if event["Event"] == "wrote" and task.has_dynamic_volume:
+                    with self._lock:
+                        self._volume_tokens.add(event["Token"])
                 if event["Event"] == "signalled":
                     self._forget(task)
 
