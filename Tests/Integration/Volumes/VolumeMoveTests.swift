@@ -103,6 +103,29 @@ import Testing
     }
   }
 
+  /// The reader takes 4 MiB at most ten times a second, so the download lasts about a minute.
+  @Test(.enabled(if: isLong && hasPostgreSQL, "make volume-moves runs it"))
+  func aLargeDatabaseIsExported() async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await MovingCluster(scratch)
+      let database = try await LoadedDatabase(in: cluster, scale: Self.largeScale)
+
+      let script = """
+        stat -f -c 'file system: %T' .; date +'began at %T'
+        \(try Programs.path("serai")) volume export -address=\(cluster.server.address) data - |
+          while [ "$(head -c 4M | wc -c)" -gt 0 ]; do sleep 0.1; done
+        date +'ended at %T'
+        """
+      let log = try scratch.launch("/bin/sh", ["-c", script]).log
+      try await until("the download has ended", within: 900) { try Files.readText(log).contains("ended at") }
+
+      let figures = try Files.readText(log)
+      #expect(figures.contains("its tasks were frozen for") && !figures.contains("stay frozen"), "\(figures)")
+      try await database.expectNoLoss("after the export")
+      print(figures)
+    }
+  }
+
   @Test func aMoveThatCannotFinishLeavesTheVolumeInUse() async throws {
     try await Scratch.with { scratch in
       let cluster = try await MovingCluster(scratch)
@@ -117,6 +140,11 @@ import Testing
           name, shellJob(name, type: type, script: script, group: group + more, task: task + "kill_timeout = \"30s\""))
         _ = try await cluster.server.allocation(of: name, being: "running")
       }
+
+      try await user.expect(
+        "serai node eligibility -disable two; serai node drain -enable -dry-run one; serai node eligibility -enable two",
+        says: "volume \"data\" holds up the drain")
+
       try await submit(
         "app",
         """

@@ -34,6 +34,15 @@ extension StateReader {
       } else if let volume = Identifier(offered.id), !recorded.contains(volume) {
         var item = NodeData(.volume, volume, name: name, namespace: hostVolumes[volume]?.value.namespace ?? "")
         item.role = .unrecorded
+
+        // After a restore this may be the current copy, which the servers have not adopted yet. The record of the volume's
+        // node is the snapshot's until that node has heard of the restore.
+        if let known = hostVolumes[volume]?.value, known.migrate {
+          let heard = node(known.nodeID)?.value.attributes[DataCopyRequest.restoreAttribute]
+          let isCurrent = restoredAt == 0 || heard == String(restoredAt)
+          item.migrates = !isCurrent || shown(known).state != DynamicHostVolume.ready
+        }
+        if item.migrates { item.problem = "its recorded node has not confirmed that it has the volume" }
         items.append(item)
       }
     }

@@ -84,6 +84,7 @@ public struct DryRuns: Subsystem {
     return try await run { dryRun, cancellation throws(ServerError) in
       guard dryRun.cluster.state.reader.node(node) != nil else { throw ServerError(.notFound, "node not found") }
       var rehearsal = DrainRehearsal(of: node, spec, in: dryRun) { cancellation.isCancelled }
+      rehearsal.region = configuration.region
       for copy in copies { rehearsal.usedBytes[copy.id] = copy.usedBytes }
       do throws(StateError) { return try rehearsal.preview(mayRead: mayRead) } catch { throw ServerError(error) }
     }

@@ -15,6 +15,8 @@ struct DrainRehearsal {
   private var dryRun: DryRun
   /// What the files of each volume on the node take.
   var usedBytes: [Identifier: Int64] = [:]
+  /// For the constraints of volumes.
+  var region: String = ""
   private var state: State { dryRun.cluster.state }
 
   /// - Parameter shouldStop: once it is true the result is incomplete, and must not be used.
@@ -38,6 +40,7 @@ struct DrainRehearsal {
     var stranded: [(allocation: StoredAllocation, reason: String)] = own.compactMap { allocation in
       obstacleToVolumes(of: allocation).map { (allocation, $0) }
     }
+    let stuckVolumes = idleVolumeWarnings(mayRead: mayRead)
     stranded += try move(own.filter { !state.reader.followsVolume($0) })
     if spec.deadline != .zero {
       let reason: String = "batch work is not moved: it is stopped for good if it still runs at the deadline"
@@ -48,7 +51,7 @@ struct DrainRehearsal {
 
     var preview = DrainPreview()
     preview.allocations = own.count { mayRead($0.jobKey.namespace) }
-    preview.warnings = refusals + twinVolumeWarnings(of: own.filter { mayRead($0.jobKey.namespace) })
+    preview.warnings = refusals + stuckVolumes + twinVolumeWarnings(of: own.filter { mayRead($0.jobKey.namespace) })
     for (allocation, reason) in stranded.sorted(by: { Self.order($0.allocation) < Self.order($1.allocation) }) {
       var entry = StrandedAllocation()
       (entry.allocationID, entry.name, entry.reason) = (allocation.id, allocation.name, reason)
@@ -61,18 +64,38 @@ struct DrainRehearsal {
 
   /// Why a volume that is to move with an allocation finds no node.
   private mutating func obstacleToVolumes(of allocation: StoredAllocation) -> String? {
-    for id in state.reader.hostVolumes(of: allocation).filter(\.migrate).map(\.id) {
-      guard state.reader.hostVolumes[id]?.value.move == nil else { continue }
-
-      var request = VolumeMoveRequest(Identifier(using: &dryRun.random), of: id, by: .drain)
-      request.usedBytes = usedBytes
-      do throws(VolumeMoveRequest.Refusal) {
-        _ = try dryRun.begin(request, region: allocation.job.value.region ?? "")
-      } catch {
-        return error.sentence(state.reader)
-      }
+    for volume in state.reader.hostVolumes(of: allocation) where volume.migrate {
+      if let obstacle = beginMove(of: volume.id) { return obstacle }
     }
     return nil
+  }
+
+  /// A drain also waits for the migrating volumes that no allocation uses.
+  private mutating func idleVolumeWarnings(mayRead: (String) -> Bool) -> [String] {
+    let volumes = state.reader.data(onNode: node).filter(\.migrates).compactMap {
+      state.reader.hostVolumes[$0.id]?.value
+    }
+
+    var warnings: [String] = []
+    for volume in volumes where volume.nodeID == node && state.reader.allocations(using: volume).isEmpty {
+      guard let obstacle = beginMove(of: volume.id), mayRead(volume.namespace) else { continue }
+      warnings.append("volume \"\(volume.name)\" holds up the drain: \(obstacle)")
+    }
+    return warnings
+  }
+
+  /// Returns why the volume cannot move; nil if it is moving now.
+  private mutating func beginMove(of volume: Identifier) -> String? {
+    guard state.reader.hostVolumes[volume]?.value.move == nil else { return nil }
+
+    var request = VolumeMoveRequest(Identifier(using: &dryRun.random), of: volume, by: .drain)
+    request.usedBytes = usedBytes
+    do throws(VolumeMoveRequest.Refusal) {
+      _ = try dryRun.begin(request, region: region)
+      return nil
+    } catch {
+      return error.sentence(state.reader)
+    }
   }
 
   private func refusals(of allocations: [StoredAllocation]) -> [String] {

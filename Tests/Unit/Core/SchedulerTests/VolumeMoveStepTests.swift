@@ -151,6 +151,18 @@ import Testing
     #expect(try site.current(move).volumes.map(\.nodeID) == [nodes[0], nodes[0]])
   }
 
+  @Test func aDrainWaitsForACopyThatARestoreHasMadeTheServersForget() throws {
+    func end(isPastDeadline: Bool) -> DrainEnd {
+      DrainEnd(of: site.nodes[1], isPastDeadline: isPastDeadline, site.reader)
+    }
+    try site.list(try #require(site.reader.hostVolumes[data]).value, on: site.nodes[1])
+    #expect(end(isPastDeadline: false) == .complete, "the recorded node has the volume")
+
+    try site.cluster.setStatus(site.nodes[0], .down)
+    #expect(end(isPastDeadline: false) == .notYet)
+    #expect(end(isPastDeadline: true) == .incomplete)
+  }
+
   @Test func aDrainIsCompleteOnlyWithoutItsMigratingVolumes() throws {
     func end(isPastDeadline: Bool = true) -> DrainEnd {
       DrainEnd(of: site.nodes[0], isPastDeadline: isPastDeadline, site.reader)
