@@ -209,7 +209,7 @@ struct ArtifactTransfer {
   }
 
   private func unpackArchive(_ file: OpenFile) throws(ArtifactError) {
-    if Gunzip.hasMember(file) { try verifyGzip(file) }
+    if ArchiveReader.isCompressed(file, as: .gzip) { try verifyGzip(file) }
     var search = SubdirectorySearch(source.subdirectory)
     if !search.isSettled {
       let reader = try ArchiveReader(file, context)
@@ -228,7 +228,7 @@ struct ArtifactTransfer {
     let limits = context.limits
     let overhead = (Int64(Int32(clamping: limits.files)) + 1) * Self.tarEntryBytes
     var total = -overhead
-    try Gunzip.read(file, context) { bytes throws(ArtifactError) in
+    try ArchiveReader.decompress(file, from: .gzip, context) { bytes throws(ArtifactError) in
       total += Int64(bytes.count)
       if source.subdirectory.isEmpty, total > limits.unpackedBytes {
         throw context.tooLarge(limits.unpackedBytes, isUnpacked: true)

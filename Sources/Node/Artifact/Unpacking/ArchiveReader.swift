@@ -15,20 +15,23 @@ final class ArchiveReader {
     stream = try Self.explaining(context) { try Self.open(file, context) }
   }
 
+  /// Whether a file begins as that format does.
+  static func isCompressed(_ file: OpenFile, as format: ArtifactSource.Compression) -> Bool {
+    let filter: Int32 =
+      switch format {
+      case .gzip: ARCHIVE_FILTER_GZIP
+      case .bzip2: ARCHIVE_FILTER_BZIP2
+      case .xz: ARCHIVE_FILTER_XZ
+      case .zstd: ARCHIVE_FILTER_ZSTD
+      }
+    return head(of: file).flatMap(Decompressor.filter) == filter
+  }
+
   /// Passes the content of one compressed file to a sink.
   static func decompress(
     _ file: OpenFile, from format: ArtifactSource.Compression, _ context: FetchContext, into sink: Extraction.Sink
   ) throws(ArtifactError) {
-    let filter: Int32
-    switch format {
-    case .gzip: return try Gunzip.read(file, context, into: sink)
-    case .bzip2: filter = ARCHIVE_FILTER_BZIP2
-    case .xz: filter = ARCHIVE_FILTER_XZ
-    case .zstd: filter = ARCHIVE_FILTER_ZSTD
-    }
-    guard head(of: file).flatMap(Decompressor.filter) == filter else {
-      throw context.refusal("it is not in \(format) format")
-    }
+    guard isCompressed(file, as: format) else { throw context.refusal("it is not in \(format) format") }
 
     let content = try explaining(context) { try Decompressor.decompressing(chunks(of: file, context)) }
     while case let chunk = try explaining(context, content), !chunk.isEmpty { try sink(chunk) }

@@ -9,7 +9,7 @@ package enum Decompressor {
   static func filter(for head: [UInt8]) -> Int32? {
     func has(_ magic: some Sequence<UInt8>, at offset: Int = 0) -> Bool { head.dropFirst(offset).starts(with: magic) }
 
-    if has([0x1F, 0x8B]) { return ARCHIVE_FILTER_GZIP }
+    if has(Gunzip.magic) { return ARCHIVE_FILTER_GZIP }
     if has([0xFD, 0x37, 0x7A, 0x58, 0x5A, 0]) { return ARCHIVE_FILTER_XZ }
     // An ordinary frame, or one that is to be skipped.
     if has([0x28, 0xB5, 0x2F, 0xFD]) || has([0x2A, 0x4D, 0x18], at: 1) { return ARCHIVE_FILTER_ZSTD }
@@ -32,6 +32,7 @@ package enum Decompressor {
     var pending: [UInt8]? = head
     let whole: ArchiveStream.Source = { try pending.take() ?? source() }
     guard let filter = filter(for: head) else { return whole }
+    if filter == ARCHIVE_FILTER_GZIP { return try Gunzip(whole).next }
 
     let stream = try ArchiveStream(memoryLimit: ArchiveStream.decompressionMemory, whole)
     // Naming the filter turns off detection, which would also undo compression within compression, without bound.

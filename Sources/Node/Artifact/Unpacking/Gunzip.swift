@@ -1,55 +1,67 @@
 internal import CZ
-internal import Linux
 
-/// Decompresses gzip files (RFC 1952) with zlib, which verifies the CRC and length of each member. libarchive does not.
-enum Gunzip {
-  private static let chunkBytes: Int = 64 << 10
+/// Decompresses gzip data (RFC 1952) with zlib, which verifies the CRC and length of each member. libarchive does not.
+final class Gunzip {
+  static let magic: [UInt8] = [0x1F, 0x8B]
 
-  /// Whether a gzip member begins at an offset of a file.
-  static func hasMember(_ file: OpenFile, at offset: Int64 = 0) -> Bool {
-    (try? file.descriptor.read(upTo: 2, at: offset)) == [0x1F, 0x8B]
+  private let source: ArchiveStream.Source
+  /// zlib keeps the stream's address.
+  private let stream: UnsafeMutablePointer<z_stream> = .allocate(capacity: 1)
+  private var input: ArraySlice<UInt8> = []
+  private var isAtEnd: Bool = false
+
+  init(_ source: @escaping ArchiveStream.Source) throws(ArtifactError) {
+    self.source = source
+    stream.initialize(to: z_stream())
+
+    guard serai_gunzip_begin(stream) == Z_OK else {
+      throw ArtifactError(.system, "there is no memory to read gzip data")
+    }
   }
 
-  /// Passes the content of all members to a sink. Bytes behind the last member are ignored, as by gzip(1).
-  /// - Throws: `.refused` for a file that is not gzip, is truncated or is damaged.
-  static func read(_ file: OpenFile, _ context: FetchContext, into sink: Extraction.Sink) throws(ArtifactError) {
-    guard hasMember(file) else { throw context.refusal("it is not in gzip format") }
-    // zlib keeps the stream's address.
-    let stream = UnsafeMutablePointer<z_stream>.allocate(capacity: 1)
-    stream.initialize(to: z_stream())
-    defer { stream.deallocate() }
-    guard serai_gunzip_begin(stream) == Z_OK else { throw ArtifactError(.system, "unpack \(context.what): no memory") }
-    defer { inflateEnd(stream) }
-    var (offset, input, output) = (Int64(0), ArraySlice<UInt8>(), [UInt8](repeating: 0, count: chunkBytes))
-    while true {
-      try context.checkCancellation()
-      if input.isEmpty {
-        do throws(SystemError) {
-          input = try file.descriptor.read(upTo: chunkBytes, at: offset)[...]
-        } catch {
-          throw ArtifactError(error, "read \(context.what)")
-        }
+  deinit {
+    inflateEnd(stream)
+    stream.deallocate()
+  }
+
+  /// Returns the next bytes of all members; none at the end. Bytes behind the last member are ignored, as by gzip(1).
+  /// - Throws: the source's error, or `.refused` for data that is truncated or damaged.
+  func next() throws -> [UInt8] {
+    try [UInt8](unsafeUninitializedCapacity: ArchiveStream.chunkBytes) { output, count in
+      while count < ArchiveStream.chunkBytes, !isAtEnd {
+        count += try decompress(into: UnsafeMutableBufferPointer(rebasing: output[count..<ArchiveStream.chunkBytes]))
       }
-      let result = input.withUnsafeBufferPointer { source in
-        output.withUnsafeMutableBufferPointer { target in
-          stream.pointee.next_in = UnsafeMutablePointer(mutating: source.baseAddress)
-          stream.pointee.avail_in = UInt32(source.count)
-          stream.pointee.next_out = target.baseAddress
-          stream.pointee.avail_out = UInt32(target.count)
-          return inflate(stream, Z_NO_FLUSH)
-        }
-      }
-      guard result == Z_OK || result == Z_STREAM_END else {
-        let reason = stream.pointee.msg.map { String(cString: $0) } ?? "it ends too early"
-        throw context.refusal("its gzip data is damaged: \(reason)")
-      }
-      let consumed = input.count - Int(stream.pointee.avail_in)
-      offset += Int64(consumed)
-      input = input.dropFirst(consumed)
-      try sink(Array(output.dropLast(Int(stream.pointee.avail_out))))
-      guard result == Z_STREAM_END else { continue }
-      guard hasMember(file, at: offset) else { return }
-      inflateReset(stream)
     }
+  }
+
+  /// Returns the number of bytes written, which may be 0.
+  private func decompress(into output: UnsafeMutableBufferPointer<UInt8>) throws -> Int {
+    if input.isEmpty { input = try source()[...] }
+
+    let result = input.withUnsafeBufferPointer { input in
+      stream.pointee.next_in = UnsafeMutablePointer(mutating: input.baseAddress)
+      stream.pointee.avail_in = UInt32(input.count)
+      stream.pointee.next_out = output.baseAddress
+      stream.pointee.avail_out = UInt32(output.count)
+      return inflate(stream, Z_NO_FLUSH)
+    }
+    guard result == Z_OK || result == Z_STREAM_END else {
+      let reason = stream.pointee.msg.map { String(cString: $0) } ?? "it ends too early"
+      throw ArtifactError(.refused, "its gzip data is damaged: \(reason)")
+    }
+
+    input = input.suffix(Int(stream.pointee.avail_in))
+    let count = output.count - Int(stream.pointee.avail_out)
+    if result == Z_STREAM_END { try beginNextMember() }
+    return count
+  }
+
+  private func beginNextMember() throws {
+    while input.count < Self.magic.count, case let chunk = try source(), !chunk.isEmpty {
+      input = ArraySlice(Array(input) + chunk)
+    }
+
+    isAtEnd = !input.starts(with: Self.magic)
+    inflateReset(stream)
   }
 }

@@ -107,6 +107,23 @@ import Testing
     }
   }
 
+  @Test(arguments: [1, 7, 1 << 20]) func gzipMembersMayEndAnywhereInAChunk(chunkBytes: Int) async throws {
+    try await Scratch.with([:]) { scratch in
+      try await scratch.shell("seq 60000 >text; (gzip <text; gzip </dev/null; gzip <text; echo padding) >a.gz")
+      var rest = try Files.read(scratch.folder + "/a.gz")[...]
+      let source = try Decompressor.decompressing {
+        defer { rest = rest.dropFirst(chunkBytes) }
+        return Array(rest.prefix(chunkBytes))
+      }
+
+      var content: [UInt8] = []
+      while case let chunk = try source(), !chunk.isEmpty { content += chunk }
+
+      let text = try Files.read(scratch.folder + "/text")
+      #expect(content == text + text)
+    }
+  }
+
   @Test func damagedOrMislabelledCompressionFails() async throws {
     try await Scratch.with([:]) { scratch in
       try await scratch.shell(

@@ -40,6 +40,19 @@ import Workload
     #expect(try trees.shell("find b -mindepth 1; test ! -e text") == "b/.serai-import\n")
   }
 
+  @Test(arguments: ["gzip -1", "xz -0"]) func aFlippedBitOfCompressedContentFailsTheImport(_ compressor: String)
+    async throws
+  {
+    // Noise is stored as it is, so only the checksum shows the damage.
+    try trees.shell("head -c 1M /dev/urandom >noise; tar -c noise | \(compressor) >bad")
+    var bytes = try Files.read(trees.path + "/bad")
+    bytes[bytes.count / 2] ^= 1
+    try Files.replace(trees.path + "/bad", with: bytes)
+
+    await #expect(throws: ClientError.self) { try await trees.fill(from: "bad") }
+    #expect(try trees.shell("find b -mindepth 1") == "b/.serai-import\n")
+  }
+
   @Test func onlyAnEmptyVolumeIsFilled() async throws {
     try await trees.export()
     try trees.shell("mkdir -p b/lost+found b/.serai-import/half")
