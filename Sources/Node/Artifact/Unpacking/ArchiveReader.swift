@@ -5,14 +5,21 @@ internal import Linux
 
 /// Reads the formats that artifacts have: tar, compressed or not, zip, and single compressed files.
 final class ArchiveReader {
+  /// tar fills its last record with zeros, by default up to 10 KiB. The limit keeps endless zeros from being decompressed.
+  private static let mostPaddingBytes: Int = 64 << 20
+
   private let stream: ArchiveStream
+  /// The decompressed bytes that `stream` reads.
+  private let source: ArchiveStream.Source
   private let context: FetchContext
+  /// As the current entry's header states it.
+  private var entryBytes: Int64 = 0
 
   /// Reads a pipe, or a file from its beginning.
   init(_ file: OpenFile, _ context: FetchContext) throws(ArtifactError) {
     serai_archive_use_utf8()
     self.context = context
-    stream = try Self.explaining(context) { try Self.open(file, context) }
+    (stream, source) = try Self.explaining(context) { try Self.open(file, context) }
   }
 
   /// Whether a file begins as that format does.
@@ -40,7 +47,12 @@ final class ArchiveReader {
   /// The next entry; nil at the end.
   func next() throws(ArtifactError) -> TreeEntry? {
     try context.checkCancellation()
-    guard let header = try Self.explaining(context, stream.nextHeader) else { return nil }
+    guard let header = try Self.explaining(context, stream.nextHeader) else {
+      try readPadding()
+      return nil
+    }
+
+    entryBytes = archive_entry_size(header)
     guard let path = try path(archive_entry_pathname(header)) else {
       throw context.refusal("an entry's name cannot be read: is it in the encoding that the archive declares?")
     }
@@ -53,7 +65,26 @@ final class ArchiveReader {
 
   /// Passes the content of the current entry to a sink.
   func read(into sink: Extraction.Sink) throws(ArtifactError) {
-    while case let chunk = try Self.explaining(context, stream.nextChunk), !chunk.isEmpty { try sink(chunk) }
+    var missingBytes = entryBytes
+    while case let chunk = try Self.explaining(context, stream.nextChunk), !chunk.isEmpty {
+      missingBytes -= Int64(chunk.count)
+      try sink(chunk)
+    }
+
+    // libarchive can report the end of a sparse file before its last hole. For content that is cut short it has an error.
+    while missingBytes > 0 {
+      let zeros = [UInt8](repeating: 0, count: Int(min(missingBytes, Int64(ArchiveStream.chunkBytes))))
+      missingBytes -= Int64(zeros.count)
+      try sink(zeros)
+    }
+  }
+
+  /// A compressed stream has its checksum at the end, which is behind the end of the archive in it.
+  private func readPadding() throws(ArtifactError) {
+    var count = 0
+    while count < Self.mostPaddingBytes, case let chunk = try Self.explaining(context, source), !chunk.isEmpty {
+      count += chunk.count
+    }
   }
 
   private func kind(of header: OpaquePointer) throws(ArtifactError) -> TreeEntry.Kind {
@@ -74,7 +105,7 @@ final class ArchiveReader {
     return ArchiveStream.bytes(text)
   }
 
-  private static func open(_ file: OpenFile, _ context: FetchContext) throws -> ArchiveStream {
+  private static func open(_ file: OpenFile, _ context: FetchContext) throws -> (ArchiveStream, ArchiveStream.Source) {
     let head = head(of: file)
     var source = chunks(of: file, context)
     var seek: ((Int64, Int32) -> Int64)?
@@ -93,7 +124,7 @@ final class ArchiveReader {
     archive_read_support_format_tar(stream.archive)
     archive_read_support_format_zip(stream.archive)
     try stream.open(seek: seek)
-    return stream
+    return (stream, source)
   }
 
   /// Returns nil for a pipe, which cannot be read at an offset.

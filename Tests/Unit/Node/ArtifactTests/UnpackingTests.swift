@@ -107,6 +107,29 @@ import Testing
     }
   }
 
+  @Test(arguments: ["gnu", "pax"]) func aSparseFileKeepsItsLastHole(format: String) async throws {
+    try await Scratch.with([:]) { scratch in
+      try await scratch.shell(
+        """
+        mkdir in; head -c \(ArchiveStream.chunkBytes) /dev/urandom >in/whole-chunk; echo x >in/short
+        truncate -s 1M in/only-hole in/whole-chunk in/short; tar -C in --sparse --format=\(format) -cf a.tar .
+        """)
+      try await scratch.fetch(source: scratch.folder + "/a.tar")
+      try await scratch.shell("diff -r in task/local")
+    }
+  }
+
+  @Test func theChecksumBehindTheEndOfAnArchiveIsVerified() async throws {
+    try await Scratch.with([:]) { scratch in
+      try await scratch.shell("head -c 100K /dev/urandom >noise; tar --record-size=1M -c noise | xz -0 >a.txz")
+      var bytes = try Files.read(scratch.folder + "/a.txz")
+      bytes[bytes.count / 4] ^= 1
+      try Files.replace(scratch.folder + "/a.txz", with: bytes)
+
+      await expectFailure("cannot be unpacked") { try await scratch.fetch(source: scratch.folder + "/a.txz") }
+    }
+  }
+
   @Test(arguments: [1, 7, 1 << 20]) func gzipMembersMayEndAnywhereInAChunk(chunkBytes: Int) async throws {
     try await Scratch.with([:]) { scratch in
       try await scratch.shell("seq 60000 >text; (gzip <text; gzip </dev/null; gzip <text; echo padding) >a.gz")
