@@ -61,6 +61,8 @@ final class LayerUnpacker {
     var rules = TreeWriter.Rules()
     // As under Docker, an image also works on a file system without extended attributes.
     rules.excusesAttribute = { $0 == .notSupported }
+    // A new file inherits a default ACL, of the store or of its directory, which the image has not given it.
+    rules.removesOtherAttributes = true
     let writer = TreeWriter(root: OpenFile(try .open(staging + "/fs", [.directory, .noFollow])), rules: rules)
     try writer.makeDirectory(.root, .unlistedDirectory)
 

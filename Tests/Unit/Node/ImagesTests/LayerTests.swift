@@ -80,6 +80,19 @@ import Testing
     #expect(try names.filter { try attribute($0, of: image.layers[0] + "/d") != nil } == ["user.kept"])
   }
 
+  @Test func aFileInheritsNoACLFromItsDirectory() async throws {
+    // The version, then tag, permissions and id of the owner, the user 70, the group, the mask and the others.
+    let words: [UInt32] = [2, 0x7_0001, 0, 0x7_0002, 70, 0x5_0004, 0, 0x7_0010, 0, 0x5_0020, 0]
+    let acl = String(decoding: words.map(\.littleEndian).withUnsafeBytes { Array($0) }, as: UTF8.self)
+    let directory = Member(name: "d", type: "5", pax: ["SCHILY.xattr.system.posix_acl_default": acl])
+
+    let setup = try Setup()
+    let image = try await setup.pull(layers: tar(directory, .file("d/f")))
+
+    #expect(try attribute("system.posix_acl_default", of: image.layers[0] + "/d") != nil)
+    #expect(try attribute("system.posix_acl_access", of: image.layers[0] + "/d/f") == nil)
+  }
+
   @Test func aPipeIsUnpackedWithoutItsUserAttributes() async throws {
     let setup = try Setup()
     let image = try await setup.pull(layers: tar(Member(name: "p", type: "6", pax: ["SCHILY.xattr.user.a": "y"])))
