@@ -221,6 +221,8 @@ package actor DynamicHostVolumes {
     volumes[volume.id] = nil
     problems[volume.id] = nil
     lastCopyRequests[volume.id] = nil
+    receipts[volume.id] = nil
+    senderMemories[volume.id] = nil
     stopOffering(volume)
   }
 
