@@ -196,7 +196,10 @@ let modules: [Target] = [
   module("Node/Lifecycle", ["Codec", "DriverValues", "Model"]),
   module(
     "Node/Workload",
-    ["Async", "CLoop", "Codec", "Cron", "Drivers", "Isolation", "Lifecycle", "Linux", "Model", "Supervisor"]),
+    [
+      "Async", "CLoop", "Codec", "Cron", "Drivers", "FileTrees", "Isolation", "Lifecycle", "Linux", "Model",
+      "Supervisor",
+    ]),
   module(
     "Node/ClientConfig",
     [

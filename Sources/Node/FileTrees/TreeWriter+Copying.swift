@@ -35,18 +35,24 @@ extension TreeWriter {
     return copy
   }
 
-  /// Long runs of zeros become holes.
+  /// Holes are not read, because a file may have terabytes of them. Long runs of zeros become holes too.
   private func copyBytes(of source: OpenFile, to copy: OpenFile) throws(SystemError) {
-    var size: Int64 = 0
-    var isHole = false
+    var offset: Int64 = 0
 
-    while case let bytes = try source.descriptor.read(upTo: Self.hole.count, at: size), !bytes.isEmpty {
-      isHole = bytes.count == Self.hole.count && memcmp(bytes, Self.hole, bytes.count) == 0
-      if !isHole { try copy.descriptor.writeAll(bytes, at: size) }
-      size += Int64(bytes.count)
+    while let extent = try source.descriptor.extent(from: offset) {
+      offset = extent.lowerBound
+
+      while offset < extent.upperBound {
+        let wanted = min(Self.hole.count, Int(extent.upperBound - offset))
+        let bytes = try source.descriptor.read(upTo: wanted, at: offset)
+        if memcmp(bytes, Self.hole, bytes.count) != 0 { try copy.descriptor.writeAll(bytes, at: offset) }
+
+        // Nothing is left to read if the file has been cut meanwhile.
+        offset = bytes.isEmpty ? extent.upperBound : offset + Int64(bytes.count)
+      }
     }
 
-    if isHole { try copy.descriptor.truncate(to: size) }
+    try copy.descriptor.truncate(to: Int64(clamping: try source.descriptor.status().size))
   }
 
   private func copyEntries(of source: OpenFile) throws(SystemError) {

@@ -1,5 +1,5 @@
+internal import FileTrees
 internal import Linux
-internal import Workload
 
 /// The bytes of one file, and where its holes are.
 struct FileContent {

@@ -1,3 +1,4 @@
+internal import FileTrees
 internal import Linux
 internal import Locks
 internal import Model

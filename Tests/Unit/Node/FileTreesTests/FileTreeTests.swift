@@ -81,6 +81,20 @@ import Testing
     }
   }
 
+  /// Reading these holes would take far longer than the time limit.
+  @Test(.timeLimit(.minutes(5))) func aCopySkipsHoles() throws {
+    let middle: Int64 = 4 << 40
+    let writer = makeWriter()
+    let original = try writer.makeFile(TreePath("original"))
+    try original.descriptor.writeAll([1], at: middle)
+    try original.descriptor.truncate(to: 2 * middle)
+
+    let copy = try writer.copyFile(original, to: TreePath("copy"))
+
+    #expect(try copy.descriptor.read(upTo: 3, at: middle - 1) == [0, 1, 0])
+    #expect(try copy.descriptor.status().size == 2 * middle)
+  }
+
   @Test func aDirectoryOfASharedTreeIsNeverReplaced() throws {
     _ = try makeWriter().makeFile(TreePath("a/data"))
     #expect(throws: SystemError.self) { try makeWriter(isShared: true).makeFile(TreePath("a")) }
