@@ -13,6 +13,9 @@ mkdir -p "$out/objects"
 mkdir -m 1777 "$out/reports"
 find "$plain/" -maxdepth 1 -type f -name 'serai-*' -exec cp -t "$out" {} +
 
+hooks=$out/objects/hooks.o
+clang -fPIC -DREPORTS="\"$out/reports/report\"" -c "$(dirname "$0")/sanitizer_hooks.c" -o "$hooks"
+
 compile() {
   local flag=-fsanitize=$sanitizer
   # Its helper processes share the thread-local memory of a running thread, where a sanitizer has its state.
@@ -22,7 +25,7 @@ compile() {
 }
 
 relink() {
-  local object source linked=()
+  local object source linked=("$hooks")
   while read -r object; do
     case $object in
       */CJemalloc.build/*) continue ;;
@@ -37,7 +40,8 @@ relink() {
   done <"$objects/$1.product/Objects.LinkFileList"
 
   printf '%s\n' "${linked[@]}" >"$out/objects/list"
-  swiftc -sanitize="$sanitizer" -Xlinker --gc-sections -Xlinker --defsym -Xlinker "main=${1//-/_}_main" "@$out/objects/list" -o "$out/$1"
+  swiftc -sanitize="$sanitizer" -Xlinker --gc-sections -Xlinker --wrap=serai_setrlimit \
+    -Xlinker --defsym -Xlinker "main=${1//-/_}_main" "@$out/objects/list" -o "$out/$1"
 }
 
 relink serai
@@ -45,8 +49,6 @@ relink serai
 if [ "$sanitizer" = address ]; then for program in serai-cni serai-device-nvidia; do relink $program; done; fi
 
 export SERAI_PROGRAMS=$out
-export TSAN_OPTIONS="log_path=$out/reports/report exitcode=0 report_thread_leaks=0"
-export ASAN_OPTIONS="log_path=$out/reports/report detect_leaks=0"
 status=0
 "$@" || status=$?
 

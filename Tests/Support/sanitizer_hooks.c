@@ -1,0 +1,14 @@
+// sanitize.sh links this into every sanitized program, and defines REPORTS as the beginning of the reports' paths.
+#include <stdint.h>
+#include <sys/resource.h>
+
+// The options are built in, because many processes get an empty environment, such as the one that parses a jobspec.
+const char *__asan_default_options(void) { return "log_path=" REPORTS " detect_leaks=0"; }
+const char *__tsan_default_options(void) { return "log_path=" REPORTS " exitcode=0 report_thread_leaks=0"; }
+
+int __real_serai_setrlimit(int resource, uint64_t soft, uint64_t hard);
+
+// A sanitizer's shadow memory counts as terabytes of data. Under any limit on that, the next allocation would end the process.
+int __wrap_serai_setrlimit(int resource, uint64_t soft, uint64_t hard) {
+  return resource == RLIMIT_DATA ? 0 : __real_serai_setrlimit(resource, soft, hard);
+}
