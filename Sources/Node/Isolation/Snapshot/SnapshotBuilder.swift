@@ -31,7 +31,7 @@ public final class SnapshotBuilder {
     var status: FileStatus?
     var isOmitted: Bool = false
     var attributes: [String: [UInt8]] = [:]
-    var copies: [(name: ExactPath, status: FileStatus)] = []
+    var copies: [(name: ExactPath, status: FileStatus, size: UInt64)] = []
     var children: [(name: ExactPath, directory: Directory)] = []
 
     init(_ exactPath: [UInt8]) {
@@ -76,7 +76,7 @@ public final class SnapshotBuilder {
     let builder: SnapshotBuilder = .init(rules, mountID: try source.descriptor.status().mountID)
     let top: Directory = .init(Array(".".utf8))
     let dot: ExactPath = .init(".")
-    try builder.count(try source.descriptor.open(beneath: dot, [.readOnly, .directory]), at: top.path, level: 0)
+    try builder.count(dot, in: source.descriptor, at: top.path, level: 0)
 
     // Removes the ACLs that it may have inherited from the store. Not every file system has them.
     try? target.descriptor.setExtendedAttribute("system.posix_acl_default", to: [])
@@ -92,23 +92,27 @@ public final class SnapshotBuilder {
     return builder.manifest
   }
 
-  /// Refuses a directory that is too large, before anything is written.
-  private func count(_ source: borrowing FileDescriptor, at path: String, level: Int) throws(SystemError) {
-    guard level < Self.mostLevels, try !isOmitted(path, source.status()) else { return }
+  /// Refuses a file or a directory that is too large, before anything is written.
+  private func count(_ name: ExactPath, in parent: borrowing FileDescriptor, at path: String, level: Int)
+    throws(SystemError)
+  {
+    // The host may have removed it. The copying reports every other error.
+    guard let status = try? parent.status(of: name), !isOmitted(path, status) else { return }
 
-    let limit: Int = rules.mostCopiedFiles
-    let entries: [DirectoryEntry] = try isReadable(source) ? source.entries(limit: limit + 1) : []
+    let isCopied = isReadable(name, in: parent, status)
+    countedBytes = try adding(isCopied ? status.size : 0, to: countedBytes)
+
+    guard status.kind == .directory, isCopied, level < Self.mostLevels,
+      let directory = try? OpenFile(parent.open(beneath: name, [.readOnly, .directory]))
+    else { return }
+
+    let limit = rules.mostCopiedFiles
+    let entries = try directory.descriptor.entries(limit: limit + 1)
     files += entries.count
     if files > limit { throw Self.exceeding("\(limit) files to copy") }
 
     for entry in entries where entry.kind != .symbolicLink {
-      guard let status = try? source.status(of: entry.exactName), status.mountID == mountID else { continue }
-      countedBytes = try adding(status.size, to: countedBytes)
-    }
-
-    for entry in entries where entry.kind == .directory || entry.kind == nil {
-      guard let inner = try? OpenFile(source.open(beneath: entry.exactName, [.readOnly, .directory])) else { continue }
-      try count(inner.descriptor, at: "\(path)/\(entry.name)", level: level + 1)
+      try count(entry.exactName, in: directory.descriptor, at: "\(path)/\(entry.name)", level: level + 1)
     }
   }
 
@@ -129,10 +133,6 @@ public final class SnapshotBuilder {
 
   private func isOmitted(_ path: String, _ status: FileStatus) -> Bool {
     status.mountID != mountID || rules.omitted.contains(path)
-  }
-
-  private func isReadable(_ directory: borrowing FileDescriptor) throws(SystemError) -> Bool {
-    isReadable(ExactPath("."), in: directory, try directory.status())
   }
 
   private func isReadable(_ name: ExactPath, in directory: borrowing FileDescriptor, _ status: FileStatus) -> Bool {
@@ -168,9 +168,10 @@ public final class SnapshotBuilder {
   }
 
   private func isCurrent(_ directory: Directory, _ source: borrowing FileDescriptor) -> Bool {
+    guard let known = directory.status else { return false }
+
     for copy in directory.copies where (try? source.status(of: copy.name)) != copy.status { return false }
-    guard let status = try? source.status() else { return false }
-    return status == directory.status
+    return (try? source.status()) == known
   }
 
   /// Replaces the files of one directory. Its subdirectories keep what they have, unless the host has removed them.
@@ -182,14 +183,15 @@ public final class SnapshotBuilder {
     if directory.status != nil {
       for child in directory.children { earlier[child.name] = child.directory }
       for entry in try target.entries() where earlier[entry.exactName] == nil { try target.remove(entry.exactName) }
-      for copy in directory.copies { copiedBytes -= Self.space(for: copy.status.size) }
+      for copy in directory.copies { copiedBytes -= Self.space(for: copy.size) }
     }
 
-    directory.status = try Self.settledStatus(of: source)
+    let ownStatus = try Self.settledStatus(of: source)
+    directory.status = ownStatus
     directory.attributes = Self.attributes(of: source)
     directory.copies = []
 
-    let entries: [DirectoryEntry] = try isReadable(source) ? source.entries() : []
+    let entries: [DirectoryEntry] = try isReadable(ExactPath("."), in: source, ownStatus) ? source.entries() : []
     var others: [(name: ExactPath, status: FileStatus)] = []
     directory.children = []
     for entry in entries {
@@ -209,6 +211,7 @@ public final class SnapshotBuilder {
     // First, because a file may have taken the name.
     for name in earlier.keys { try Files.removeTree("/proc/self/fd/\(target.number)/\(name.description)") }
 
+    if others.isEmpty { return }
     let writer = try Self.writer(in: target)
     for file in others {
       do throws(SystemError) {
@@ -259,11 +262,14 @@ public final class SnapshotBuilder {
     let original = OpenFile(try source.open(beneath: name, [.readOnly, .nonBlocking, .noControllingTerminal]))
     let current: FileStatus = try Self.settledStatus(of: original.descriptor)
     guard current.kind == .regular else { return }
-    copiedBytes = try adding(current.size, to: copiedBytes)
-    directory.copies.append((name, current))
+
+    let isCopied = isReadable(name, in: source, current)
+    let size = isCopied ? current.size : 0
+    copiedBytes = try adding(size, to: copiedBytes)
+    directory.copies.append((name, current, size))
 
     let copy: OpenFile
-    if isReadable(name, in: source, current) {
+    if isCopied {
       copy = try writer.copyFile(original, to: path)
     } else {
       // The name stays, so that the task gets the same error as on the host.

@@ -124,6 +124,22 @@ import Testing
     #expect(try ["lib/deep/library", "key"].map { try Files.readText("\(members)/\($0)") } == ["1", "secret"])
   }
 
+  @Test func aLargeFileCountsOnlyIfItsReaderCanReadIt() async throws {
+    let large = try FileDescriptor.open(folder.file("usr/large"), [.writeOnly, .create], permissions: 0o600)
+    try large.truncate(to: 5 << 30)
+    let agent = agent()
+    let reader = Account(name: "app", uid: 54321, gid: 54321, groups: [], home: "/")
+
+    let snapshot = try await start(on: agent, kind: .configuration, reader: reader)
+    #expect(try FileStatus.of(snapshot + "/large").size == 0)
+
+    try large.setPermissions(0o644)
+    let error = await #expect(throws: SystemError.self) {
+      try await start(on: agent, kind: .configuration, reader: reader)
+    }
+    #expect(error?.advice.hasSuffix("MiB to copy") == true)
+  }
+
   @Test func thatOfAReplacedDirectoryIsRemoved() async throws {
     let agent = agent()
     let old = try await start("first", on: agent)
