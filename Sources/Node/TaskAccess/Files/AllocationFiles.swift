@@ -9,8 +9,8 @@ public import Workload
 /// task's secrets. Tasks write there at any time, so every path is opened by openat2(2) beneath the directory, and no
 /// symbolic link is followed.
 public struct AllocationFiles: Sendable {
-  /// A listing is held in memory, and a task can make any number of files.
-  static let mostListedEntries: Int = 100_000
+  /// The limit for a listing as JSON. It is held in memory, and a task can make any number of files.
+  static let mostListingBytes: Int = 64 << 20
 
   package let directory: String
   /// The names of the tasks, whose `secrets` are refused.
@@ -20,30 +20,41 @@ public struct AllocationFiles: Sendable {
 
   /// The entries of a directory, sorted by name.
   public func list(_ path: String) async throws(ClientError) -> [AllocFileInfo] {
-    try await list(path, limit: Self.mostListedEntries)
+    try await list(path, mostBytes: Self.mostListingBytes)
   }
 
-  func list(_ path: String, limit: Int) async throws(ClientError) -> [AllocFileInfo] {
+  func list(_ path: String, mostBytes: Int) async throws(ClientError) -> [AllocFileInfo] {
     let relative = try checked(path)
     let directory = directory
     return try await BlockingPool.node.run { () throws(ClientError) in
       let folder = try Self.open(relative, beneath: directory, [.readOnly, .directory])
-      let entries: [DirectoryEntry]
-      do throws(SystemError) { entries = try folder.entries(limit: limit + 1) } catch { throw Self.error(error, path) }
-      guard entries.count <= limit else {
-        throw ClientError(
-          .invalid,
-          "\(path) has more than \(limit) entries: list it with `serai alloc exec <allocation> ls <directory>`")
+      var infos: [AllocFileInfo] = []
+      var bytes = 0
+
+      do throws(SystemError) {
+        try folder.visitEntries { entry in
+          if relative == "." && entry.name == AllocationDirectory.layersName { return true }
+          // A file may go away between the listing and the look at it.
+          guard let status = try? folder.status(of: entry.exactName) else { return true }
+
+          let info = Self.info(entry.name, status)
+          infos.append(info)
+          bytes += JSON.encode(info).count
+          return bytes <= mostBytes
+        }
+      } catch {
+        throw Self.error(error, path)
       }
 
-      var infos: [AllocFileInfo] = []
-      for entry in entries {
-        if relative == "." && entry.name == AllocationDirectory.layersName { continue }
-        // A file may go away between the listing and the look at it.
-        guard let status = try? folder.status(of: entry.exactName) else { continue }
-        infos.append(Self.info(entry.name, status))
+      guard bytes <= mostBytes else {
+        throw ClientError(
+          .invalid,
+          "the listing of \(path) exceeds \(mostBytes >> 20) MiB: "
+            + "list it with `serai alloc exec <allocation> ls <directory>`")
       }
-      return infos.sorted { $0.name < $1.name }
+
+      infos.sort { $0.name < $1.name }
+      return infos
     }
   }
 

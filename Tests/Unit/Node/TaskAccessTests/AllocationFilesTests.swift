@@ -25,11 +25,12 @@ import Testing
 
   @Test func aListingHasALimit() async throws {
     try await withDirectory { _, files in
-      let listed = try await files.list("web", limit: 3)
+      let bytes = try await files.list("web").map { JSON.encode($0).count }.reduce(0, +)
+      let listed = try await files.list("web", mostBytes: bytes)
       #expect(listed.count == 3)
 
-      let error = await #expect(throws: ClientError.self) { try await files.list("web", limit: 2) }
-      #expect(error?.message.contains("more than 2 entries") == true)
+      let error = await #expect(throws: ClientError.self) { try await files.list("web", mostBytes: bytes - 1) }
+      #expect(error?.message.contains("the listing of web exceeds") == true)
     }
   }
 
