@@ -171,13 +171,11 @@ package actor DriverManager {
     return Dictionary(uniqueKeysWithValues: (all + containers).map { ($0.name, $0) })
   }
 
+  /// The rest of the data directory stays visible, because an operator may keep files for tasks there.
   private static func hiddenDirectories(_ configuration: ClientConfiguration) -> [String] {
-    let always = [configuration.allocationDirectory, configuration.runtimeDirectory, OldSnapshotStores.shared]
-    guard let data = configuration.dataDirectory else { return always }
-
-    // The operator may keep files for tasks there.
-    let isShown = configuration.chrootEnvironment?.keys.contains { $0.pathSegments.starts(with: data.pathSegments) }
-    return isShown == true ? always : always + [data]
+    let ofClient = [configuration.allocationDirectory, configuration.runtimeDirectory, OldSnapshotStores.shared]
+    guard let data = configuration.dataDirectory else { return ofClient }
+    return ofClient + [data + "/server"]
   }
 
   private static func makeRDMADevices(_ configuration: ClientConfiguration, log: Logger) -> RDMADevices? {

@@ -140,13 +140,18 @@ import Testing
     }
   }
 
-  @Test func theDataDirectoryIsHiddenInEveryForm() async throws {
+  @Test func onlyTheAgentsPartsOfTheDataDirectoryAreHiddenInEveryForm() async throws {
     try await Scratch.with { scratch in
       let host = try await OwnHost(scratch)
       try await host.shell("mkdir /usr/local/data /var/lib/serai; mount --bind /usr/local/data /var/lib/serai")
+      try await host.shell("echo data >/var/lib/serai/note")
       let agent = try await host.agent()
 
-      let script = "cd /usr/local; find data; touch new && echo written"
+      // Only root could list these directories, but anybody could enter an allocation's.
+      let script = """
+        cd /usr/local; cat data/note; find data/alloc data/client data/server -mindepth 1
+        ls -d data/alloc/$NOMAD_ALLOC_ID; touch new && echo written
+        """
       let root = "user = \"root\"\n"
       let template = "template {\n data = \"own\"\n destination = \"usr/own\"\n}"
       #expect(try await output(agent, "bind", script) == "data\n")
