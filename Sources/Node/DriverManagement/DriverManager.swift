@@ -171,11 +171,12 @@ package actor DriverManager {
     return Dictionary(uniqueKeysWithValues: (all + containers).map { ($0.name, $0) })
   }
 
-  /// The rest of the data directory stays visible, because an operator may keep files for tasks there.
+  /// The directories that the agent fills, besides the client's state. The rest of the data directory stays visible, because an
+  /// operator may keep files for tasks there.
   private static func hiddenDirectories(_ configuration: ClientConfiguration) -> [String] {
     let ofClient = [configuration.allocationDirectory, configuration.runtimeDirectory, OldSnapshotStores.shared]
     guard let data = configuration.dataDirectory else { return ofClient }
-    return ofClient + [data + "/server"]
+    return ofClient + ["audit", "host_volumes", "server"].map { "\(data)/\($0)" }
   }
 
   private static func makeRDMADevices(_ configuration: ClientConfiguration, log: Logger) -> RDMADevices? {
