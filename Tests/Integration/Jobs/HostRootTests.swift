@@ -144,12 +144,12 @@ import Testing
     try await Scratch.with { scratch in
       let host = try await OwnHost(scratch)
       try await host.shell("mkdir /usr/local/data /var/lib/serai; mount --bind /usr/local/data /var/lib/serai")
-      try await host.shell("echo data >/var/lib/serai/note")
+      try await host.shell("cd /var/lib/serai; echo data >note; mkdir -p audit/old host_volumes/old")
       let agent = try await host.agent()
 
-      // Only root could list these directories, but anybody could enter an allocation's.
+      // Only root could list some of these directories, but anybody could enter an allocation's.
       let script = """
-        cd /usr/local; cat data/note; find data/alloc data/client data/server -mindepth 1
+        cd /usr/local; cat data/note; find data/alloc data/audit data/client data/host_volumes data/server -mindepth 1
         ls -d data/alloc/$NOMAD_ALLOC_ID; touch new && echo written
         """
       let root = "user = \"root\"\n"
@@ -188,6 +188,27 @@ import Testing
 
       _ = consume lock
       try await until("the store is gone") { !Files.exists(store) }
+    }
+  }
+
+  @Test func anOldStoreKeepsWhatTheTaskOfAStoppedAgentUsesByAnotherPath() async throws {
+    try await Scratch.with { scratch in
+      let host = try await OwnHost(scratch)
+      let agent = try await host.agent()
+      try await agent.submit("app", shellJob("app", script: "exec sleep 987"))
+      _ = try await agent.allocation(of: "app", being: "running")
+      try await agent.kill()
+
+      let store = "/var/lib/serai-snapshots"
+      try await host.shell("mkdir \(store); mount --bind /var/lib/serai/client/copies \(store)")
+      _ = try await host.agent(.development, data: "")
+
+      // The second goes in a later round than the first, so by then every snapshot has been looked at.
+      for unused in ["\(store)/a-1", "\(store)/b-2"] {
+        try await host.shell("mkdir -p \(unused)/files")
+        try await until("an unused snapshot is gone") { try await host.shell("ls -d \(unused) || true").isEmpty }
+      }
+      try await host.shell("test -s \(store)/configuration.*/files/passwd")
     }
   }
 }

@@ -96,7 +96,7 @@ final class StoredSnapshot: Sendable {
 
     if Files.exists(path + "/manifest") {
       for user in try lock.descriptor.open(beneath: "users", [.readOnly, .directory]).entries() {
-        if try hasTask(on: path + "/files", runtimeDirectory: "\(path)/users/\(user.name)/.") { return }
+        if try hasTask(on: path, runtimeDirectory: "\(path)/users/\(user.name)/.") { return }
       }
     }
 
@@ -106,9 +106,12 @@ final class StoredSnapshot: Sendable {
     try Files.removeTree(path)
   }
 
-  private static func hasTask(on files: String, runtimeDirectory: String) throws(SystemError) -> Bool {
+  private static func hasTask(on path: String, runtimeDirectory: String) throws(SystemError) -> Bool {
     do throws(SystemError) {
-      return try RecordedTasks.sandboxes(in: runtimeDirectory).values.contains { $0.snapshots.contains(files) }
+      let used = try RecordedTasks.sandboxes(in: runtimeDirectory).values.flatMap(\.snapshots)
+
+      // Only the name is compared, because a store has several paths if its disk is mounted twice.
+      return used.contains { Files.parent(of: $0).pathSegments.last == path.pathSegments.last }
     } catch {
       if error.errno == .noSuchFile { return false }
       throw error
