@@ -91,7 +91,7 @@ extension NodePass {
     pass.updates = updates
     var delayed: Set<Int> = []
     for slot in slots where distinctObstacle(on: slot, &plan) == nil {
-      guard pass.suits(slot, plan.columns), pass.distinctObstacle(on: slot, &plan) == nil else {
+      guard pass.suits(slot, plan.columns), pass.keepsDistinctRules(on: slot, &plan) else {
         waitForDeployment(&plan)
         continue
       }
@@ -114,6 +114,12 @@ extension NodePass {
     waiting += pass.waiting
     resumed.append((spec, pass.group))
     self.delayed += pass.delayed
+  }
+
+  /// The failed allocation that is being replaced holds its place, but only under the current version's rules.
+  private func keepsDistinctRules(on slot: Int, _ plan: inout SchedulingRun) -> Bool {
+    guard requirement.keepsApart, let node = plan.columns.nodes[slot]?.value else { return true }
+    return plan.distinctPlaces?.conflict(at: distinctPlace(on: node), on: node, under: requirement) == nil
   }
 
   /// Places the group's allocation on a node where it fits; otherwise counts why it doesn't.

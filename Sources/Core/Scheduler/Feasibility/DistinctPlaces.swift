@@ -49,16 +49,21 @@ struct DistinctPlaces {
 
   /// The rule that closes a place, as metrics name it; nil if it is open, or held already.
   mutating func obstacle(to place: Place, on node: Node, under rules: GroupRequirement) -> String? {
-    if held[place] != nil { return nil }
+    held[place] == nil ? conflict(at: place, on: node, under: rules) : nil
+  }
+
+  /// The rule that the other instances close a place by. That the place is held says nothing about another version's rules.
+  mutating func conflict(at place: Place, on node: Node, under rules: GroupRequirement) -> String? {
+    let own = held[place] == nil ? 0 : 1
 
     if let scope = rules.distinctHosts {
       let hosts: Tally = tally(of: Subject(property: nil, group: scope == .job ? nil : place.group))
-      if hosts.counts[node.id.description] != nil { return "distinct_hosts" }
+      if hosts.counts[node.id.description, default: 0] > own { return "distinct_hosts" }
     }
 
     for rule in rules.distinctProperties {
       let values: Tally = tally(of: Subject(property: rule.text, group: rule.scope == .job ? nil : place.group))
-      let use: (value: String, count: Int)? = values.value(on: node).map { ($0, values.counts[$0] ?? 0) }
+      let use: (value: String, count: Int)? = values.value(on: node).map { ($0, values.counts[$0, default: 0] - own) }
       if let obstacle = rule.obstacle(use) { return obstacle }
     }
     return nil
