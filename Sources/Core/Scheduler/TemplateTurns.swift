@@ -145,7 +145,9 @@ public struct TemplateTurns {
         return (halted(allocation.templates.waiting, by: halt.haltedBy, halt.reason), halt.haltedBy)
       }
     }
-    let counted: [StoredAllocation] = all.filter { $0.isTakenByValue }
+
+    // A disconnected allocation's last report would stand for as long as its node is away.
+    let counted: [StoredAllocation] = all.filter { $0.isTakenByValue && $0.clientStatus != .unknown }
     if let broken = counted.first(where: { [.broken, .reverting].contains($0.templates.phase) }) {
       return (halted(broken.templates.taken, by: broken.id, broken.templates.failure), broken.id)
     }

@@ -384,7 +384,7 @@ final class GroupStatus {
   /// While the old copy of a move serves, the group lacks nothing. But a drain's deadline will stop that copy.
   private func judgeOverlaps(_ all: [Shared<StoredAllocation>]) {
     let leaving = all.lazy.map(\.value).filter {
-      !$0.isTerminal && $0.desiredTransition.migrate == true && !$0.nextAllocation.isNone
+      !$0.isTerminal && $0.clientStatus != .unknown && $0.desiredTransition.migrate == true && !$0.nextAllocation.isNone
     }
 
     for old in leaving {
