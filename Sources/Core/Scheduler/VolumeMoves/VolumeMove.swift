@@ -35,7 +35,7 @@ package struct VolumeMove: Sendable {
 
   package static func all(in state: StateReader) -> [VolumeMove] {
     let moving = state.hostVolumes.map(\.value.value).filter { $0.move != nil }
-    return Dictionary(grouping: moving, by: \.move?.id).values.map { VolumeMove($0) }.sorted { $0.id < $1.id }
+    return Dictionary(grouping: moving) { $0.move?.id }.values.map { VolumeMove($0) }.sorted { $0.id < $1.id }
   }
 
   /// The allocations that have one of the volumes, stopping ones included.

@@ -66,7 +66,7 @@ extension SchedulingRun {
     for (user, volumes, isDeployed) in missing {
       // The job lacks nothing if this fails. The move is given up instead, and says why.
       var trial = self
-      let targets = Set(volumes.compactMap(\.move?.target))
+      let targets = Set(volumes.compactMap { $0.move?.target })
       if trial.place(user, with: volumes, among: targets, isDeployed: isDeployed, random: &random) != nil {
         self = trial
       }
