@@ -46,12 +46,12 @@ import Testing
       (tar(Member(name: "a", pax: ["path": String(repeating: "a", count: 300)])), "ENAMETOOLONG"),
       (tar(Member(name: "a", pax: ["size": "9000000000000000000"])), ""),
       (Array(tar(.file("a", "cut short")).prefix(515)), "size"), ([UInt8](repeating: 65, count: 2000), "unpacked"),
+      ([0x1F, 0x8B] + [UInt8](repeating: 65, count: 2000), "gzip data is damaged"),
     ]
     for (layer, problem) in cases {
       await expectFailure(.refused, problem) { try await setup.pull(layers: layer) }
       for folder in ["tmp", "layers", "images"] { #expect(try setup.folder.names(in: "store/\(folder)") == []) }
     }
-    await expectFailure(.corrupt) { try await setup.pull(layers: [0x1F, 0x8B] + [UInt8](repeating: 65, count: 2000)) }
     #expect(try FileStatus.of(victim).links == 1 && Files.read(victim) == [1])
   }
 
