@@ -180,6 +180,10 @@ import Testing
 
     try site.enter(.finishing, move)
     #expect([move.source, move.target].flatMap(site.reader.data(onNode:)).map(\.role) == [.spare, .only])
+
+    // A move ends only after its nodes have said what they offer.
+    try site.list(move.volumes[0], on: move.target)
+    try site.change(node: move.source) { $0.hostVolumes["data"] = nil }
     try site.enter(nil, move)
     #expect(end() == .complete)
   }
