@@ -2,6 +2,10 @@
 #include <stdint.h>
 #include <sys/resource.h>
 
+#ifndef REPORTS
+#define REPORTS "report"
+#endif
+
 // The options are built in, because many processes get an empty environment, such as the one that parses a jobspec.
 const char *__asan_default_options(void) { return "log_path=" REPORTS " detect_leaks=0"; }
 const char *__tsan_default_options(void) { return "log_path=" REPORTS " exitcode=0 report_thread_leaks=0"; }
