@@ -85,12 +85,15 @@ final class HandlerTask: TaskExecutor {
 
   /// The library is done with the request, well or not.
   func completed() {
-    let (jobs, task, writer) = state.withLock { state in
+    let (jobs, task, writer, unsent) = state.withLock { state in
       defer { (state.jobs, state.outcome, state.task, state.writer) = ([], nil, nil, nil) }
       // A connection that was resumed for a job may be found broken before the job is run.
       (state.isAnswered, state.hasLeft) = (true, true)
-      return (state.jobs, state.task, state.writer)
+      return (state.jobs, state.task, state.writer, state.outcome)
     }
+
+    // Releasing a response runs its handler's deinitializers, which must not happen under the lock.
+    withExtendedLifetime(unsent) {}
     task?.cancel()
     writer?.close()
     for job in jobs { globalConcurrentExecutor.enqueue(job) }
