@@ -174,9 +174,14 @@ package actor DriverManager {
   /// The directories that the agent fills, besides the client's state. The rest of the data directory stays visible, because an
   /// operator may keep files for tasks there.
   private static func hiddenDirectories(_ configuration: ClientConfiguration) -> [String] {
-    let ofClient = [configuration.allocationDirectory, configuration.runtimeDirectory, OldSnapshotStores.shared]
-    guard let data = configuration.dataDirectory else { return ofClient }
-    return ofClient + ["audit", "host_volumes", "server"].map { "\(data)/\($0)" }
+    var hidden = [configuration.allocationDirectory, configuration.runtimeDirectory, OldSnapshotStores.shared]
+
+    // Without a directory of their own, the volumes are in the client's state.
+    let volumes = configuration.dynamicHostVolumes.directory
+    if !volumes.isEmpty { hidden.append(volumes) }
+
+    if let data = configuration.dataDirectory { hidden += ["\(data)/audit", "\(data)/server"] }
+    return hidden
   }
 
   private static func makeRDMADevices(_ configuration: ClientConfiguration, log: Logger) -> RDMADevices? {

@@ -26,9 +26,11 @@ import Testing
       return outcome.output
     }
 
-    func agent(_ role: Agent.Role = .both, data: String = "/var/lib/serai") async throws -> Agent {
+    func agent(_ role: Agent.Role = .both, data: String = "/var/lib/serai", settings: String = "") async throws -> Agent
+    {
       let agent = try Agent(
-        scratch, role, label: "\(role)", clientSettings: "options = { \"user.denylist\" = \"\" }", dataFolder: data,
+        scratch, role, label: "\(role)", clientSettings: "options = { \"user.denylist\" = \"\" }\n\(settings)",
+        dataFolder: data,
         ownCgroup: true,
         environment: ["TMPDIR": "/tmp"], launcher: enter)
       try await agent.start()
@@ -165,6 +167,17 @@ import Testing
       #expect(try await output(agent, "writer", script, task: nested, config: "userns = \"host\"") == "data\nwritten\n")
       let read = script + "; cat key ../own"
       #expect(try await output(agent, "reader", read, task: nested, config: "readonly_root = true") == "data\nown")
+    }
+  }
+
+  @Test func dynamicVolumesAreHiddenOutsideTheDataDirectoryToo() async throws {
+    try await Scratch.with { scratch in
+      let host = try await OwnHost(scratch)
+      try await host.shell("cd /usr/local; mkdir -p volumes/database shared/files")
+      let agent = try await host.agent(settings: "host_volumes_dir = \"/usr/local/volumes\"")
+
+      let listed = try await output(agent, "reader", "cd /usr/local; find volumes shared -mindepth 1; true")
+      #expect(listed == "shared/files\n")
     }
   }
 
