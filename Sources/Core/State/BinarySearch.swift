@@ -1,12 +1,19 @@
+extension Range<Int> {
+  /// The first number for which `isBefore` does not hold, or the upper bound. It must hold for none after that number.
+  @inlinable @inline(__always) func partitionPoint(_ isBefore: (Int) -> Bool) -> Int {
+    var (low, high): (Int, Int) = (lowerBound, upperBound)
+    while low < high {
+      let middle: Int = (low + high) / 2
+      if isBefore(middle) { low = middle + 1 } else { high = middle }
+    }
+    return low
+  }
+}
+
 extension Array {
   /// How many elements `isBefore` holds for, which must all stand before the others.
   @inlinable @inline(__always) public func partitionPoint(_ isBefore: (Element) -> Bool) -> Int {
-    var (low, high): (Int, Int) = (0, count)
-    while low < high {
-      let middle: Int = (low + high) / 2
-      if isBefore(self[middle]) { low = middle + 1 } else { high = middle }
-    }
-    return low
+    indices.partitionPoint { isBefore(self[$0]) }
   }
 
   /// The first place in an ascending list whose element is not less than `key`.

@@ -58,7 +58,10 @@ public struct JobKey: Hashable, Sendable, Comparable, CustomStringConvertible {
 
 /// Negative, zero or positive as the UTF-8 of `left` sorts before, with or after that of `right`.
 @inline(never) @usableFromInline func compareBytes(_ left: String, _ right: String) -> Int {
-  // Every table lookup comes here a dozen times. Unlike `utf8Span`, this access does not retain the strings.
+  // Every table lookup comes here a dozen times, and half of these compare a namespace with itself.
+  if left._isIdentical(to: right) { return 0 }
+
+  // Unlike `utf8Span`, this access does not retain the strings.
   let order: Int?? = left.utf8.withContiguousStorageIfAvailable { left in
     right.utf8.withContiguousStorageIfAvailable { right in
       for index in 0..<min(left.count, right.count) where left[index] != right[index] {

@@ -47,19 +47,18 @@ public struct OrderedTable<Key: Comparable & Sendable, Value: Sendable>: Sendabl
       }
     }
 
-    /// The number of entries whose key is below `key`.
+    /// The number of entries whose key is below `key`. Through a pointer, the keys are compared without a copy of each entry.
     @inlinable static func position(of key: Key, in entries: [Entry]) -> Int {
-      entries.partitionPoint { $0.key < key }
+      entries.withUnsafeBufferPointer { entries in
+        (0..<entries.count).partitionPoint { entries[$0].key < key }
+      }
     }
 
     /// The child that has `key`, or would have it.
     @inlinable static func child(for key: Key, in children: [Child]) -> Int {
-      var (low, high) = (1, children.count)
-      while low < high {
-        let middle = (low + high) / 2
-        if !(key < children[middle].key) { low = middle + 1 } else { high = middle }
+      children.withUnsafeBufferPointer { children in
+        (1..<children.count).partitionPoint { !(key < children[$0].key) } - 1
       }
-      return low - 1
     }
   }
 
