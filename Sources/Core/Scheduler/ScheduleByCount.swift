@@ -8,11 +8,13 @@ extension SchedulingRun {
     let allocations: [Shared<StoredAllocation>] = listStandbys()
     let suitability = NodeSuitability(job: job?.value, columns: columns)
     let resizable: Set<Identifier> = resizable(among: allocations)
+    let shared: Shared<StateReader> = Shared(state)
     let reconciler = JobReconciler(
       job: job?.value, allocations: allocations, latestDeployment: latestDeployment, now: now,
-      evaluationPriority: evaluation.priority, isReturn: isReturn, nodeCondition: { [self] in condition(of: $0) },
+      evaluationPriority: evaluation.priority, isReturn: isReturn,
+      nodeCondition: { shared.value.condition(ofNode: $0) },
       stillSuits: { suitability.suits(group: $0, node: $1) }, score: { suitability.score(group: $0, node: $1) },
-      state: Shared(state), resizable: resizable,
+      state: shared, resizable: resizable,
       waitsForNewVersion: { [self] in waitsForNewVersion($0) },
       heldGroups: heldGroups, crowded: crowdedAllocations(suitability, resizable: resizable), scope: scope)
     var decision = reconciler.decide(random: &random)

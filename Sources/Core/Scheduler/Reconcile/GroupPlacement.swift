@@ -96,7 +96,7 @@ extension GroupReconciler {
     let ofCanaries = Set(canaries.map(\.index))
     if missing > 0, !restores { placeNew(missing, besides: names.union(ofCanaries), into: &decision) }
     if needsCanaries {
-      var ofNew = Set(kept.lazy.filter { isCurrent($0.allocation.value) }.map(\.index))
+      var ofNew = Set(kept.filter { isCurrent($0.allocation.value) }.map(\.index))
       ofNew.formUnion(decision.inPlace.map { Int($0.value.nameIndex) })
       ofNew.formUnion(decision.placements.filter { $0.otherVersion == nil }.map(\.nameIndex))
 

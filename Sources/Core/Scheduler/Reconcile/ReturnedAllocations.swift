@@ -26,6 +26,8 @@ extension GroupReconciler {
 
   /// Decides between allocations that were heard of again and those that have run in their place.
   func reconcileReturned(_ kept: inout [Kept], into decision: inout GroupDecision) {
+    guard kept.count > 1 else { return }
+
     // A voluntary move of the replacement waits for this decision, which may make it needless.
     for (position, item) in kept.enumerated() where item.allocation.value.desiredTransition.prepare == true {
       guard case .migrating = item.kind else { continue }

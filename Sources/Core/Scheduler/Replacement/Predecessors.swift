@@ -10,7 +10,7 @@ extension SchedulingRun {
     guard features.knowsReplacements, let job = job?.value, !job.runsOnEveryNode else { return }
 
     let all: [Shared<StoredAllocation>] = allocationsInScope
-    let awaited: [StoredAllocation] = all.lazy.map(\.value).filter(isStillStopping)
+    let awaited: [StoredAllocation] = all.filter { isStillStopping($0.value) }.map(\.value)
     let stopping: [Instance: [StoredAllocation]] = Dictionary(grouping: awaited) { Instance($0) }
 
     func waits(_ instance: Instance, on node: Identifier, version: UInt64?) -> Bool {
