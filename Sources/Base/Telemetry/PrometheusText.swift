@@ -1,6 +1,8 @@
 /// Prometheus' text format, version 0.0.4: https://prometheus.io/docs/instrumenting/exposition_formats/
 public enum PrometheusText {
   private static let quantiles: [Double] = [0.5, 0.9, 0.99]
+  /// Bytes for the braces and the value. Growing a text of many megabytes would copy it several times.
+  private static let usualRestOfLine: Int = 16
 
   /// A series with its labels as they stand between the braces.
   private struct Sample {
@@ -12,8 +14,10 @@ public enum PrometheusText {
   public static func encode(_ readings: [MetricReading]) -> String {
     var labelTexts: LastLabels<[UInt8]> = .init()
     var byName: [String: [Sample]] = [:]
+    var length: Int = 0
     for reading in readings {
       let labels: [UInt8] = labelTexts.value(for: reading.labels, orMake: labelText)
+      length += reading.name.utf8.count + labels.count + usualRestOfLine
       byName[reading.name, default: []].append(Sample(labels: labels, source: reading.source))
     }
 
@@ -21,6 +25,7 @@ public enum PrometheusText {
     for name in byName.keys.sorted() { families[identifier(name), default: []] += byName[name] ?? [] }
 
     var text: [UInt8] = []
+    text.reserveCapacity(length)
     for (name, family) in families.sorted(by: { $0.key < $1.key }) {
       // Prometheus refuses a whole scrape in which a name has two types or a series appears twice.
       let type: String = self.type(of: family[0].source)
@@ -79,15 +84,15 @@ public enum PrometheusText {
   }
 
   private static func labelText(_ labels: MetricLabels) -> [UInt8] {
-    var text: String = ""
+    var text: [UInt8] = []
     for (name, value) in labels.sorted(by: { $0.key < $1.key }) {
-      text += text.isEmpty ? "" : ","
-      text += name
-      text += "=\""
-      text += escaped(value)
-      text += "\""
+      if !text.isEmpty { text.append(UInt8(ascii: ",")) }
+      text += name.utf8
+      text += "=\"".utf8
+      text += escaped(value).utf8
+      text.append(UInt8(ascii: "\""))
     }
-    return Array(text.utf8)
+    return text
   }
 
   private static func escaped(_ value: String) -> String {
