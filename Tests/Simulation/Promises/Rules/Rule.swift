@@ -86,16 +86,15 @@ extension ClusterHistory {
 
   /// Reports, once, what `find` says of a job in every view for longer than the cluster needs to react.
   /// What follows a colon is detail, such as the job's own reason. It may change without starting the time anew.
+  /// `find` must keep no state, because it is not asked about every view.
   func lasting(_ rule: Rule, _ find: (JobView, ClusterView) -> String?) -> [Violation] {
     func subject(of text: String) -> Substring { text.prefix { $0 != ":" } }
 
     var since: [Substring: Milliseconds] = [:]
     var found: [Violation] = []
 
-    for view in views {
+    func judge(_ view: ClusterView) {
       let texts: [String] = view.jobs.compactMap { find($0, view) }
-      if texts.isEmpty, since.isEmpty { continue }
-
       let subjects = texts.map(subject)
       since = since.filter { subjects.contains($0.key) }
 
@@ -105,6 +104,18 @@ extension ClusterHistory {
         since[key] = hadLeader ? start : view.time
         if hadLeader, view.time - start > cluster.latency { found.append(Violation(rule, at: start, text)) }
       }
+    }
+
+    // What begins in a stretch of `latency` and lasts for longer than that is true in the stretch's last view. So the others
+    // need judging only if that view shows something, or if an earlier finding goes on.
+    var rest = views[...]
+    while let start = rest.first?.time {
+      let stretch = rest.prefix { $0.time - start <= cluster.latency }
+      rest = rest.dropFirst(stretch.count)
+
+      let last = stretch[stretch.endIndex - 1]
+      if since.isEmpty, last.jobs.allSatisfy({ find($0, last) == nil }) { continue }
+      for view in stretch { judge(view) }
     }
     return found
   }

@@ -31,15 +31,14 @@ extension ClusterHistory {
 
   /// `auto_revert` returns to the last version whose deployment was successful.
   private var forgottenStableVersions: [Violation] {
-    var stable: [String: (job: JobView, seen: Milliseconds)] = [:]
-    return lasting(.stableVersionForgotten) { job, view in
-      if job.deployment?.status == "successful" { stable[job.id] = (job, view.time) }
+    lasting(.stableVersionForgotten) { job, view in
+      guard job.deployment?.status == "failed", shape(of: job).autoReverts else { return nil }
 
-      guard shape(of: job).autoReverts, job.deployment?.status == "failed", let last = stable[job.id],
-        last.job.createIndex == job.createIndex, last.job.revision != job.revision,
-        !wasRestored(from: last.seen, to: view.time)
+      let success = views.last { $0.time <= view.time && $0.job(job.id)?.deployment?.status == "successful" }
+      guard let success, let stable = success.job(job.id), stable.createIndex == job.createIndex,
+        stable.revision != job.revision, !wasRestored(from: success.time, to: view.time)
       else { return nil }
-      return "version \(job.version) of \(job.id) has failed, and the job does not return to \(last.job.version)"
+      return "version \(job.version) of \(job.id) has failed, and the job does not return to \(stable.version)"
     }
   }
 }
