@@ -2,7 +2,7 @@ extension ScenarioGenerator {
   private static let mostJobs: Int = 4
 
   mutating func submitNewJob() {
-    guard jobs.count < (isUntidy ? 1 : Self.mostJobs) else { return }
+    guard jobs.count < (isUntidy ? 1 : theme?.mostJobs ?? Self.mostJobs) else { return }
     feature = pick(Feature.jobTypes.filter(scenario.features.contains))
 
     var shape: JobShape = .init()

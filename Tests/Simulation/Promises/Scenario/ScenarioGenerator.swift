@@ -12,6 +12,7 @@ struct ScenarioGenerator {
   var feature: Feature = .service
   /// The job and the node of the last operation.
   var focus: (job: Int, node: Int) = (0, 0)
+  var theme: Theme?
   private var random: SeededGenerator
 
   /// Servers hold replacements back only when five nodes or more are silent.
@@ -53,6 +54,8 @@ struct ScenarioGenerator {
       submitNewJob()
       let rest = drawUntidyStart()
       duration = now + rest
+    } else if theme != nil {
+      submitNewJob()
     } else {
       for _ in 0..<number(1...3) { submitNewJob() }
     }
@@ -102,14 +105,23 @@ extension Scenario {
 
   /// - Parameters:
   ///   - duration: for how long operations begin.
-  ///   - nodes: nil leaves their number to the seed.
+  ///   - nodes: nil leaves their number to the seed. Only then can the scenario have a theme.
   package init(seed: UInt64, duration: Milliseconds = defaultDuration, nodes: Int? = nil, without: Set<Feature> = []) {
+    let theme = nodes == nil && without.isEmpty ? Theme.of(seed: seed) : nil
+    let duration = theme == nil ? duration : min(duration, Theme.duration)
+
     var sixthPass: ScenarioGenerator = .init(seed: seed ^ Self.sixthPassSalt)
-    let isUntidy: Bool = sixthPass.chance(percent: 40) && !without.contains(.untidyStart)
-    let excluded: Set<Feature> = isUntidy ? without.union(ScenarioGenerator.absentFromUntidyStarts) : without
+    let isUntidy: Bool = sixthPass.chance(percent: 40) && !without.contains(.untidyStart) && theme == nil
+    var excluded: Set<Feature> = isUntidy ? without.union(ScenarioGenerator.absentFromUntidyStarts) : without
 
     var generator: ScenarioGenerator = .init(seed: seed)
-    generator.drawCluster(nodes: nodes, isUntidy: isUntidy, without: excluded)
+    if let theme {
+      generator.take(theme)
+      // The later passes use the theme's features, and add none.
+      excluded = Set(Feature.allCases)
+    } else {
+      generator.drawCluster(nodes: nodes, isUntidy: isUntidy, without: excluded)
+    }
     generator.drawSteps(duration: duration)
     let end: Milliseconds = isUntidy ? generator.now : duration
 

@@ -1,0 +1,41 @@
+/// A few features on one or two nodes, for a short time.
+///
+/// Some faults need three or four features to meet in one instance, with no other node to fall back on. Among all features that
+/// happens once in many thousand seeds, and another step then usually explains what went wrong. A theme only narrows the choice:
+/// the jobs, the steps and their times are drawn as in any scenario.
+struct Theme {
+  let nodes: Int
+  let mostJobs: Int
+  let features: [Feature]
+
+  /// For how long operations begin.
+  static let duration: Milliseconds = 20_000
+  /// The seeds that end in this digit have a theme.
+  private static let lastDigit: UInt64 = 3
+
+  private static let all: [Theme] = [
+    Theme(nodes: 1, mostJobs: 1, features: [.service, .overlap, .canary, .drain, .slowStop, .update]),
+    Theme(nodes: 1, mostJobs: 1, features: [.service, .restart, .crash, .crashLoop, .staticPort, .update]),
+    Theme(nodes: 2, mostJobs: 1, features: [.service, .severalGroups, .distinct, .inPlaceUpdate, .failingCheck]),
+    Theme(nodes: 2, mostJobs: 1, features: [.service, .template, .autoRevert, .failingCheck, .scale, .spread]),
+    Theme(
+      nodes: 2, mostJobs: 1,
+      features: [.system, .severalGroups, .canary, .distinct, .update, .inPlaceUpdate, .jobRestart]),
+    Theme(nodes: 2, mostJobs: 3, features: [.service, .scarcity, .preemption, .disconnect, .partition, .join]),
+    Theme(nodes: 2, mostJobs: 3, features: [.service, .sysbatch, .dispatch, .scarcity, .preemption, .join]),
+  ]
+
+  /// Returns the theme of every tenth seed. The themes take turns.
+  static func of(seed: UInt64) -> Theme? {
+    seed % 10 == lastDigit ? all[Int(seed / 10 % UInt64(all.count))] : nil
+  }
+}
+
+extension ScenarioGenerator {
+  mutating func take(_ theme: Theme) {
+    self.theme = theme
+    scenario.features = theme.features
+    scenario.cluster.nodes = theme.nodes
+    scenario.cluster.preempts = theme.features.contains(.preemption)
+  }
+}
