@@ -51,7 +51,7 @@ public struct DryRun: Sendable {
 
     var registration: JobRegistration = .init()
     registration.job = job
-    registration.forcesVersion = cluster.state.reader.currentDeployment(ofJob: key)?.hasFailedToPrepare == true
+    registration.forcesVersion = cluster.state.reader.retriesUnchangedJob(key)
     try apply(.jobRegistration(registration))
 
     // The plan shows what happens when the rollout reaches this region.

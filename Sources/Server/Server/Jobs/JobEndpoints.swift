@@ -35,9 +35,7 @@ public struct JobEndpoints: Subsystem {
       if keptVersions != State.keptJobVersions { registration.keptVersions = keptVersions }
       try self.admission.reconcile(&registration.job, of: request, in: state)
       refresh.pin(in: &registration.job, after: state.job(job.key))
-      // What was missing may be there now.
-      registration.forcesVersion =
-        deployment == nil && state.currentDeployment(ofJob: job.key)?.hasFailedToPrepare == true
+      registration.forcesVersion = deployment == nil && state.retriesUnchangedJob(job.key)
       if let deployment { (registration.rolloutID, registration.deploymentID) = (rollout, deployment) }
       if request.enforceIndex { registration.expectedIndex = request.jobModifyIndex }
       if needsEvaluation {
