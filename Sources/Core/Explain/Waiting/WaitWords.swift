@@ -224,7 +224,14 @@ struct WaitWords {
 
   private func delay(of allocation: StoredAllocation, until due: Timestamp) -> String {
     let waits: String = job.spec.value.runsOnEveryNode ? "waits for its next start" : "waits out its reschedule delay"
-    return "\(allocation.name) \(waits) until \(moment(due))" + cause(allocation)
+    let sentence = "\(allocation.name) \(waits) until \(moment(due))" + cause(allocation)
+
+    // Only a running allocation watches the sources of its templates, so nobody may notice that a bad value was corrected.
+    let hasTemplates = allocation.group?.tasks.contains { !$0.templates.isEmpty } == true
+    guard hasTemplates, job.spec.value.isLongRunning else { return sentence }
+
+    return sentence + "; after correcting a template's value, "
+      + "`serai job eval -force-reschedule \(job.key.asCommandTarget)` ends the wait"
   }
 
   private func notRescheduled(_ allocation: StoredAllocation, _ limit: WaitReason.RescheduleLimit, times: Int) -> String
