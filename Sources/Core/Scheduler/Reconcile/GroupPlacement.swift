@@ -128,6 +128,17 @@ extension GroupReconciler {
     decision.updates.place += UInt64(missing)
   }
 
+  /// Rule 5: a new version ends the reschedule delay, but not the suspicion of the node on which the instance has failed.
+  func avoidFailedNodes(_ allocations: [Shared<StoredAllocation>], into decision: inout GroupDecision) {
+    guard !isBatch, decision.placements.contains(where: { $0.cause == .new }) else { return }
+    let last = lastOfEachInstance(allocations)
+
+    for (position, request) in decision.placements.enumerated() where request.cause == .new {
+      guard let previous = last[request.nameIndex]?.value, previous.hasFailedByItself else { continue }
+      decision.placements[position].avoidedNodes = [previous.nodeID]
+    }
+  }
+
   var restoredVersions: RestoredVersions? { state.map { RestoredVersions(rollout, of: group, in: job, $0.value) } }
 
   /// Nil for the current version. A deployment that runs tries its own allocations again.

@@ -102,6 +102,7 @@ struct GroupReconciler {
     decision.waits = kept.compactMap(waitReason) + canaries.compactMap(waitReason)
     update(kept, needsCanaries: needsCanaries, into: &decision)
     place(kept, disconnected, canaries: canaries, needsCanaries: needsCanaries, versions, allocations, into: &decision)
+    avoidFailedNodes(allocations, into: &decision)
     if group.ephemeralDisk?.keepsData == true { linkData(allocations, into: &decision) }
     resumption.complete(&decision)
     return decision

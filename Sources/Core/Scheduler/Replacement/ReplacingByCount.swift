@@ -72,6 +72,9 @@ extension SchedulingRun {
     }
     guard replacement.cause != .update else { return request }
 
+    // Rule 5: an operator moves a sick instance to repair it, and the fault may be its node's.
+    if old.group?.leavesDataBehind != true, old.isDown(state) { request.avoidedNodes.insert(old.nodeID, at: 0) }
+
     // What leaves anyway is not in the way of its own group.
     if !prepares(replacement), leavesWithoutPlace(replacement) {
       stop(replacement.old, replacement.stopReason)

@@ -29,7 +29,8 @@ extension ClusterHistory {
       $0.index == new.first.index && $0.createIndex < new.first.createIndex
     }
     guard let old = earlier.max(by: { $0.createIndex < $1.createIndex }), old.clientStatus == "failed",
-      old.node == new.first.node, old.version == new.first.version, !old.isStandby, isFreeToMove(new),
+      old.node == new.first.node, !old.isStandby, isFreeToMove(new),
+      old.version == new.first.version || old.desiredStatus == "run" && !old.isCanary && !new.first.isStandby,
       let other = alternatives(to: new, from: new.placedAfter, to: new.placedBy).min()
     else { return nil }
 
