@@ -232,6 +232,9 @@ public struct DeploymentWatch: Sendable {
           }
         if job.repeats(stable), !hasOtherImages {
           description += " - not rolling back: job version \(number) has the same specification"
+        } else if cause == .timedOut, job.onlyScales(stable), deployment.lacksOnlyDownInstances(state) {
+          // Rule 4: their failure says nothing about the count. Going back would repair nothing, and stop the added instances.
+          description += " - not rolling back: the unhealthy instances were down before the scaling"
         } else {
           var registration = JobRegistration()
           registration.job = reverted
@@ -284,6 +287,18 @@ public struct DeploymentWatch: Sendable {
     var evaluation = Evaluation(of: job.spec.value, because: .deploymentWatcher, random: &random)
     evaluation.deploymentID = deployment.id
     return [evaluation]
+  }
+}
+
+extension StoredJob {
+  /// Whether the current version differs from an earlier one only in its counts.
+  fileprivate func onlyScales(_ earlier: Version) -> Bool {
+    var scaled = earlier.spec.value
+    for (position, group) in zip(scaled.taskGroups.indices, spec.value.taskGroups) {
+      scaled.taskGroups[position].count = group.count
+      scaled.taskGroups[position].pinnedImages = group.pinnedImages
+    }
+    return isUnchanged(by: scaled)
   }
 }
 

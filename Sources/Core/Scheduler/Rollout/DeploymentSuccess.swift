@@ -60,6 +60,19 @@ extension Deployment {
     }
   }
 
+  /// Whether the only instances that are not available were down before the deployment began.
+  package func lacksOnlyDownInstances(_ state: StateReader) -> Bool {
+    let rollouts = state.job(JobKey(namespace, jobID))?.rollouts.filter { $0.value.candidate == jobVersion } ?? [:]
+    guard rollouts.values.contains(where: { !$0.downIndexes.isEmpty }) else { return false }
+
+    let wanted = state.allocations(ofDeployment: id).map(\.value).filter { !$0.isServerTerminal }
+    return taskGroups.allSatisfy { name, group in
+      let down = rollouts[name]?.downIndexes.filter { $0 < group.desiredTotal } ?? []
+      let others = wanted.filter { $0.groupName == name && !down.contains(Int($0.nameIndex)) }
+      return Self.availableInstances(among: others, state) + down.count >= group.desiredTotal
+    }
+  }
+
   /// Whether all that it has placed is healthy, and the rest fits nowhere. A change of the count then cuts no trial short.
   package func lacksOnlyCapacity(_ state: StateReader) -> Bool {
     let isQueued = state.job(JobKey(namespace, jobID))?.queued.values.contains { $0 > 0 } == true

@@ -43,7 +43,7 @@ extension Rollout {
     if job.runsOnEveryNode {
       leaveOutNodes(among: instances, of: job, after: previous, state)
     } else {
-      noteInstances(earlier, state)
+      noteInstances(earlier, of: group, state)
     }
   }
 
@@ -53,14 +53,14 @@ extension Rollout {
     return instances.allSatisfy { $0.version == version && $0.hasPassedTrial } ? version : nil
   }
 
-  private mutating func noteInstances(_ instances: [StoredAllocation], _ state: StateReader) {
+  private mutating func noteInstances(_ instances: [StoredAllocation], of group: TaskGroup, _ state: StateReader) {
     // Nothing stops a failed allocation whose index a lower count has removed, so the counts of the live ones are the limit.
     let limit = instances.filter { !$0.isTerminal }.compactMap(\.group?.count).max() ?? 0
     establishedCount = min(instances.count, limit)
 
-    // Where every instance is down, their failures are the only evidence that there will be.
+    // Where every instance is down and none is added, their failures are the only evidence that there will be.
     let down = instances.filter { $0.isDown(state) }
-    guard down.count < instances.count else { return }
+    guard down.count < max(instances.count, group.count ?? 1) else { return }
     downIndexes = down.filter { runsProvenTasks($0, state) }.map { Int($0.nameIndex) }.sorted()
   }
 

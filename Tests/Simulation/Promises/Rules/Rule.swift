@@ -8,7 +8,7 @@ package enum Rule: String, CaseIterable, Sendable {
   case dataLost, staleData
   case volumeLeftBehind
   case outage, gapDespiteCanary, stoppedForMissingProgram, stoppedForMissingArtifact, haltedValueUsed, haltNeverEnds
-  case budgetExceeded, recoveryIgnored, brokenNodeNotCounted, countLoweredEarly, resizeBeyondBudget
+  case budgetExceeded, recoveryIgnored, brokenNodeNotCounted, countLoweredEarly, resizeBeyondBudget, scalingUndone
   case constraintBroken, distinctBroken, quotaExceeded, tooManyRunning, timeLimitExceeded, rescheduleIgnored
   case oldVersionRescheduleIgnored, rejectedVersion, stableVersionForgotten, systemUpdateFrozen
   case deviceShared, secondWriter, mixedImages, imageNotReverted, leaderTooEarly
@@ -29,7 +29,7 @@ package enum Rule: String, CaseIterable, Sendable {
     case .dataLost, .staleData, .volumeLeftBehind: 5
     case .outage, .gapDespiteCanary, .stoppedForMissingProgram, .stoppedForMissingArtifact, .haltedValueUsed,
       .haltNeverEnds, .budgetExceeded, .recoveryIgnored, .brokenNodeNotCounted, .countLoweredEarly,
-      .resizeBeyondBudget:
+      .resizeBeyondBudget, .scalingUndone:
       6
     case .constraintBroken, .distinctBroken, .quotaExceeded, .tooManyRunning, .timeLimitExceeded, .rescheduleIgnored,
       .oldVersionRescheduleIgnored, .rejectedVersion, .stableVersionForgotten, .systemUpdateFrozen, .deviceShared,

@@ -22,6 +22,8 @@ struct DecisionAudit {
   var promotedValues: [String: [SourceChange]] = [:]
   /// The version with which each allocation last lost memory while it served.
   private var shrunkVersions: [Identifier: UInt64] = [:]
+  /// By job, the last scaling of a stable version, and the instances that failed their check at that time.
+  private var scalings: [JobKey: (version: UInt64?, sick: Set<AuditedInstance>)] = [:]
 
   mutating func judge(_ entry: LogEntry, before: StateReader, after: StateReader) -> Findings {
     var findings = Findings()
@@ -31,7 +33,10 @@ struct DecisionAudit {
       judgeChanges(of: plan, before, after, &findings)
       judgeSuccesses(plan.deploymentUpdates, after, &findings)
     case .templateOrders(let payload): judgeTurns(payload.orders, before, after, &findings)
-    case .deploymentStatusUpdates(let payload): judgeSuccesses(payload.updates, after, &findings)
+    case .jobScaling(let scaling): noteScaling(of: JobKey(scaling.namespace, scaling.jobID), before, after)
+    case .deploymentStatusUpdates(let payload):
+      judgeSuccesses(payload.updates, after, &findings)
+      if payload.revertedJob != nil { judgeRollback(payload.updates[0], before, &findings) }
     case .deploymentPromotion(let promotion): judgePromotion(of: promotion.deployment, before, &findings)
     case .allocationClientUpdates(let reports) where !takenDown.isEmpty:
       for allocation in reports.updates.compactMap({ after.allocation($0.id)?.value }) {
@@ -40,7 +45,9 @@ struct DecisionAudit {
         let isNodeAtFault = allocation.hasFailedUnprovoked && takenDown[instance] == allocation.program
         if isProven && allocation.isServing(in: after) || isNodeAtFault { takenDown[instance] = nil }
       }
-    case .restoreEnd: takenDown = [:]
+    case .restoreEnd:
+      takenDown = [:]
+      scalings = [:]
     default: break
     }
 
@@ -158,6 +165,36 @@ struct DecisionAudit {
 
   private static func byGroup(_ allocations: [StoredAllocation]) -> [[StoredAllocation]] {
     Dictionary(grouping: allocations, by: \.groupName).sorted { $0.key < $1.key }.map(\.value)
+  }
+
+  // MARK: Scaling
+
+  private mutating func noteScaling(of key: JobKey, _ before: StateReader, _ after: StateReader) {
+    guard before.job(key)?.versions[0].stable == true, let job = after.job(key)?.spec.value else { return }
+
+    let sick = before.allocations(ofJob: key).map(\.value).filter {
+      !$0.isTerminal && $0.deploymentStatus?.healthy == true && $0.condition.checks.first?.status == .critical
+        && $0.condition.templates == nil && !$0.condition.isVerifying
+    }
+    scalings[key] = (job.version, Set(sick.map(AuditedInstance.init)))
+  }
+
+  /// A count whose instances all work, except those that were sick before, is not rolled back.
+  private func judgeRollback(_ failure: DeploymentStatusChange, _ state: StateReader, _ findings: inout Findings) {
+    guard failure.failureCause == .timedOut, let deployment = state.deployment(failure.deployment)?.value,
+      let scaling = scalings[JobKey(deployment.namespace, deployment.jobID)], scaling.version == deployment.jobVersion
+    else { return }
+
+    let live = state.allocations(ofDeployment: deployment.id).map(\.value).filter { !$0.isTerminal }
+    let working = live.filter {
+      $0.deploymentStatus?.healthy == true && $0.isServing(in: state) && !$0.showsFailure
+    }
+    let accounted = Set(working.map(AuditedInstance.init)).union(
+      scaling.sick.intersection(live.map(AuditedInstance.init)))
+
+    if accounted.count >= deployment.taskGroups.values.reduce(0, { $0 + $1.desiredTotal }), !scaling.sick.isEmpty {
+      findings.violations.append((.scalingUndone, "\(deployment.jobID) is scaled back for an instance that was sick"))
+    }
   }
 
   // MARK: Success

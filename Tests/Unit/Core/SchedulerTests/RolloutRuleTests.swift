@@ -304,6 +304,80 @@ import Testing
     #expect(web.live.map(\.version) == [1, 1])
   }
 
+  @Test(arguments: [1, 2], [true, false])
+  func aScalingIsNotBlamedForAnInstanceThatWasDown(count: Int, addedInstancesWork: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: count))
+    try web.report(web.live[0], passes: false)
+    try web.run(ServingCluster.job("a", count: 4))
+
+    for allocation in web.live {
+      let works = allocation.nameIndex != 0 && (addedInstancesWork || allocation.nameIndex != 3)
+      try web.report(allocation, passes: works, healthy: works)
+    }
+    #expect(web.live.count == 4)
+    #expect(web.cluster.deployment("web")?.lacksOnlyDownInstances(web.cluster.reader) == addedInstancesWork)
+  }
+
+  @Test func theSameFileTriesAgainOnceTheBadNodeIsDrained() throws {
+    let key = JobKey("default", "web")
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    try web.run(ServingCluster.job("b", type: .system))
+    try web.prepare()
+    let broken = try #require(web.live.first { $0.version == 1 })
+    try web.cluster.report(broken.id, .failed, healthy: false)
+
+    let deployment = try #require(web.cluster.deployment("web"))
+    var failure = DeploymentStatusUpdates()
+    failure.updates = [DeploymentStatusChange(deployment.id, .failed, "")]
+    failure.updates[0].failures = DeploymentFailures.atFailure(of: deployment, state: web.cluster.reader, waits: nil)
+    try web.cluster.apply(.deploymentStatusUpdates(failure))
+    #expect(!web.cluster.reader.retriesUnchangedJob(key))
+
+    try web.beginDrain(broken.nodeID)
+    try web.cluster.collectAllocations()
+    var registration = JobRegistration()
+    registration.job = ServingCluster.job("b", type: .system)
+    registration.forcesVersion = web.cluster.reader.retriesUnchangedJob(key)
+    try web.cluster.apply(.jobRegistration(registration))
+
+    try web.settle()
+    #expect(web.releases == ["b", "b"] && web.cluster.deployment("web")?.status == .successful)
+    #expect(!web.cluster.reader.retriesUnchangedJob(key))
+  }
+
+  @Test(arguments: [1, 2]) func aNewVersionAvoidsTheNodeOnWhichItsInstanceHasFailed(nodes: Int) throws {
+    var web = try ServingCluster(ServingCluster.job("a"), nodes: nodes)
+    let failed = web.live[0]
+    try #require(web.live[1].nodeID == failed.nodeID, "bin packing prefers that node")
+
+    try web.cluster.report(failed.id, .failed)
+    try web.run(ServingCluster.job("b"))
+    #expect(web.releases == ["b", "a"])
+    #expect((web.live[0].nodeID == failed.nodeID) == (nodes == 1))
+  }
+
+  @Test(arguments: [true, false]) func aSickInstanceThatIsStoppedLeavesItsNode(isSick: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    let old = web.live[0]
+    try web.report(old, passes: !isSick)
+
+    try web.cluster.transition([old.id]) { $0.migrate = true }
+    try web.evaluate()
+    #expect(!web.isLive(old) && web.live.count == 2)
+    #expect((web.live[0].nodeID != old.nodeID) == isSick)
+  }
+
+  @Test(arguments: [true, false]) func aDelayNamesItsCommandIfATemplateMayBeTheCause(hasTemplate: Bool) throws {
+    var web = try ServingCluster(
+      ServingCluster.job("a", count: 1) { job in job.editTask { $0.templates = hasTemplate ? [Template()] : [] } })
+    try web.cluster.report(web.live[0].id, .failed)
+    try web.evaluate()
+
+    let health = JobHealth(of: try #require(web.stored), in: web.cluster.reader, waits: WaitReport(web.dryRun))
+    #expect(health.waitReason == .delay)
+    #expect(health.reason.contains("`serai job eval -force-reschedule ") == hasTemplate)
+  }
+
   @Test(arguments: [1, 2, 5]) func aStandbyIsTriedOnUpToThreeNodes(nodes: Int) throws {
     var web = try ServingCluster(ServingCluster.job("a", count: 1), nodes: nodes)
     try web.run(ServingCluster.job("b", count: 1))
