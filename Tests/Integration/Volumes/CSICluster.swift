@@ -68,11 +68,22 @@ struct CSICluster: Sendable {
     type: String = "monolith", on node: String? = nil, driver: String = "raw_exec", config: String = "",
     options: [String] = []
   ) async throws {
-    let arguments = ["\(store)/plugin.py", store, "${node.unique.name}", "--type", type] + options
     let (name, count) = type == "controller" ? ("controller", "ControllersHealthy") : ("plugin", "NodesHealthy")
     try await server.submit(
-      name,
-      """
+      name, pluginJob(name, type: type, on: node, driver: driver, config: config, options: options))
+    try await until("the plugin is healthy everywhere", orSay: { await pluginStory }) {
+      let plugin = try await server.get("/v1/plugin/csi/loop")
+      return plugin[count]?.intValue == Int64(node == nil ? clients.count : 1)
+    }
+  }
+
+  /// The system job that `startPlugin` runs.
+  func pluginJob(
+    _ name: String, id: String = "loop", type: String = "monolith", on node: String? = nil, driver: String = "raw_exec",
+    config: String = "", options: [String] = []
+  ) -> String {
+    let arguments = ["\(store)/plugin.py", store, "${node.unique.name}", "--type", type] + options
+    return """
       job "\(name)" {
         type = "system"
         \(constraint(to: node))
@@ -89,7 +100,7 @@ struct CSICluster: Sendable {
               \(config)
             }
             csi_plugin {
-              id             = "loop"
+              id             = "\(id)"
               type           = "\(type)"
               health_timeout = "2m"
             }
@@ -100,11 +111,7 @@ struct CSICluster: Sendable {
           }
         }
       }
-      """)
-    try await until("the plugin is healthy everywhere", orSay: { await pluginStory }) {
-      let plugin = try await server.get("/v1/plugin/csi/loop")
-      return plugin[count]?.intValue == Int64(node == nil ? clients.count : 1)
-    }
+      """
   }
 
   private func constraint(to node: String?) -> String {

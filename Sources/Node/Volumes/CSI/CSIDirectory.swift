@@ -6,6 +6,10 @@ internal import Linux
 /// Nothing is mounted in an allocation's directory, so deleting one cannot reach into a volume. Below `volumes` only empty
 /// directories are ever removed.
 package struct CSIDirectory: Sendable {
+  /// The two directories in a plugin's `base`.
+  static let stagingName: String = "staging"
+  static let targetsName: String = "per-alloc"
+
   private let root: String
 
   package init(stateDirectory: String) {
@@ -69,6 +73,16 @@ package struct CSIDirectory: Sendable {
     guard all.contains(where: { $0.target == volumes }), !all.contains(where: { $0.target.hasPrefix(volumes + "/") })
     else { return }
     try MountTree.detach(volumes)
+  }
+
+  /// Removes a plugin's directory, unless it still has mount points. No task of the plugin may be running.
+  func pruneBase(of plugin: String) {
+    let base: String = base(of: plugin)
+
+    for path in ["\(base)/\(Self.stagingName)", "\(base)/\(Self.targetsName)", base] {
+      // It is missing if nothing was ever mounted, and not empty while a volume is.
+      try? Files.removeDirectory(path)
+    }
   }
 
   /// Removes what is left of a mount point, and the directories above it that this leaves empty.

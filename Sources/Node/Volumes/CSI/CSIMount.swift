@@ -26,11 +26,14 @@ struct CSIMountRecord: Record {
 
   /// Below the plugin's base directory, shared by the allocations that use the volume in the same way.
   var stagingPath: String {
-    "staging/\(CSIDirectory.component(claim.namespace))/\(CSIDirectory.component(claim.volumeID))/\(usage)"
+    let namespace: String = CSIDirectory.component(claim.namespace)
+    return "\(CSIDirectory.stagingName)/\(namespace)/\(CSIDirectory.component(claim.volumeID))/\(usage)"
   }
 
   /// Below the plugin's base directory.
-  var targetPath: String { "per-alloc/\(claim.allocationID)/\(CSIDirectory.component(claim.volumeID))/\(usage)" }
+  var targetPath: String {
+    "\(CSIDirectory.targetsName)/\(claim.allocationID)/\(CSIDirectory.component(claim.volumeID))/\(usage)"
+  }
 }
 
 /// A volume that tasks can mount.

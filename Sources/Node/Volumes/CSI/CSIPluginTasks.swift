@@ -66,8 +66,15 @@ extension CSIManager {
 
   /// The task has ended.
   func removePlugin(sockets: String) async throws(SystemError) {
-    plugins.removeValue(forKey: sockets)?.probing?.cancel()
+    let ended: CSIPluginTask? = plugins.removeValue(forKey: sockets)
+    ended?.probing?.cancel()
     pluginsChanged()
+
+    // It is queued without a suspension, so that it cannot overtake the next task's `addPlugin`.
+    if let id = ended?.config.id, !plugins.values.contains(where: { $0.config.id == id }) {
+      pool.submit { [directory] in directory.pruneBase(of: id) }
+    }
+
     try await pool.run { () throws(SystemError) in try Files.removeTree(sockets) }
     try await unshareIfUnused()
   }
