@@ -178,10 +178,10 @@ chaos: integration-tests ## three and five servers as processes in network names
 	SERAI_CHAOS_SECONDS=$(CHAOS_SECONDS) $(RUN_TESTS) 'ChaosTests|PowerCutTests|DiskFaultTests|ClockFaultTests'
 
 SOAK_SECONDS ?= 600
-soak: packages-node build-tests ## for SOAK_SECONDS each: no election while every core is busy, and nothing left of objects that come and go
+soak: integration-tests test-tools ## for SOAK_SECONDS each: no election while every core is busy, and nothing left of objects that come and go
 	SERAI_SOAK_SECONDS=$(SOAK_SECONDS) $(RUN_TESTS) SoakTests
 
-hang-ups: integration-tests ## hang up 300 times on every reading route and RPC method; no task or descriptor may be left; as root
+hang-ups: integration-tests ## hang up 300 times on every route and RPC method; no task or descriptor may be left; as root
 	SERAI_ALL_SEEDS=1 $(RUN_TESTS) HangUpTests
 
 SANITIZED_SUITES ?= ^IntegrationTests

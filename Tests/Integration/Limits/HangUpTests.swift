@@ -13,10 +13,10 @@ import Transport
 @testable import Client
 @testable import Server
 
-/// Callers hang up at random moments on every reading route and every RPC method, while jobs, variables, files and the log
-/// change. Half of the routes' callers ask a client, which forwards to the server. `make hang-ups` makes it longer.
+/// Callers hang up at random moments on every route and every RPC method, while jobs, variables, files and the log change.
+/// Half of the routes' callers ask a client, which forwards to the server. `make hang-ups` makes it longer.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct HangUpTests {
-  private typealias HangUp = @Sendable (_ delay: Duration, _ variant: Int) async throws -> Void
+  typealias HangUp = @Sendable (_ delay: Duration, _ variant: Int) async throws -> Void
 
   private static let rounds = Sample.size(12, of: 300)
   /// Timers and reports come and go. A leak of one in each round is more than this.
@@ -24,37 +24,46 @@ import Transport
 
   @Test func theAgentsKeepNothingOfCallersThatHaveGone() async throws {
     try await NumericTarget.with(environment: ProcessUse.environment) { target in
-      let client = try Agent(
-        target.agent.scratch, .client(server: target.agent.rpcPort), label: "forwarder",
-        settings: "acl { enabled = true }", ownCgroup: true, environment: ProcessUse.environment)
-      try await client.start()
-      let agents = [target.agent, client]
+      let agents = [target.agent, try await startForwarder(to: target)]
       let callers = try await routeCallers(target, agents) + methodCallers(target)
 
-      // The first calls open pools and connections that stay.
-      try await hangUp(callers, rounds: 2, on: target)
-      // The timers of their streams' 10 s pulses would raise the baseline, and nothing outside shows when they end.
-      try await Task.sleep(for: .seconds(11))
-      let before = try agents.map { try ProcessUse(of: $0.pid) }
-      try await requireThatCallersAreCounted(target, before: before[0])
+      try await expectNothingKept(of: callers, by: agents, target)
+    }
+  }
 
-      try await hangUp(callers, rounds: Self.rounds, on: target)
-      for (agent, before) in zip(agents, before) {
-        var now = before
-        try await until("\(agent.label) has let go", every: .seconds(3), orSay: { "\(before)\nhas become\n\(now)" }) {
-          now = try ProcessUse(of: agent.pid)
-          return now.tasks <= before.tasks + Self.tolerance
-            && now.descriptors.count <= before.descriptors.count + Self.tolerance
-        }
-        #expect(try await target.ask(.get, "/v1/jobs", at: (agent.address, agent.scratch.http)).status == .ok)
-        print("hang-ups: \(callers.count * Self.rounds); tasks of \(agent.label): \(before.tasks), then \(now.tasks)")
+  func startForwarder(to target: NumericTarget) async throws -> Agent {
+    let client = try Agent(
+      target.agent.scratch, .client(server: target.agent.rpcPort), label: "forwarder",
+      settings: "acl { enabled = true }", ownCgroup: true, environment: ProcessUse.environment)
+    try await client.start()
+    return client
+  }
+
+  /// - Parameter agents: the target's agent comes first.
+  func expectNothingKept(of callers: [HangUp], by agents: [Agent], _ target: NumericTarget) async throws {
+    // The first calls open pools and connections that stay.
+    try await hangUp(callers, rounds: 2, on: target)
+    // The timers of their streams' 10 s pulses would raise the baseline, and nothing outside shows when they end.
+    try await Task.sleep(for: .seconds(11))
+    let before = try agents.map { try ProcessUse(of: $0.pid) }
+    try await requireThatCallersAreCounted(target, before: before[0])
+
+    try await hangUp(callers, rounds: Self.rounds, on: target)
+    for (agent, before) in zip(agents, before) {
+      var now = before
+      try await until("\(agent.label) has let go", every: .seconds(3), orSay: { "\(before)\nhas become\n\(now)" }) {
+        now = try ProcessUse(of: agent.pid)
+        return now.tasks <= before.tasks + Self.tolerance
+          && now.descriptors.count <= before.descriptors.count + Self.tolerance
       }
+      #expect(try await target.ask(.get, "/v1/jobs", at: (agent.address, agent.scratch.http)).status == .ok)
+      print("hang-ups: \(callers.count * Self.rounds); tasks of \(agent.label): \(before.tasks), then \(now.tasks)")
     }
   }
 
   private func requireThatCallersAreCounted(_ target: NumericTarget, before: ProcessUse) async throws {
     let sockets = try (0..<4 * Self.tolerance).map { _ in
-      try Self.send("/v1/event/stream", token: target.token, to: target.agent)
+      try Self.send(.get, "/v1/event/stream", token: target.token, to: target.agent)
     }
     defer { for socket in sockets { close(socket) } }
 
@@ -117,27 +126,39 @@ import Transport
         // A query waits for this index for ever; a stream starts with what has been kept.
         let index = route.pattern.contains("event") ? 0 : 1 << 40
         let socket = try Self.send(
-          "\(target.path(of: route))?\(query)&index=\(index)", token: target.token, to: agents[variant % agents.count],
+          .get, "\(target.path(of: route))?\(query)&index=\(index)", token: target.token,
+          to: agents[variant % agents.count],
           upgrades: route.takesHandshake)
-        // The seeded delay chooses the moment of the hang-up.
-        await sleep(for: delay)
-
-        var reset = linger(l_onoff: variant % 4 < 2 ? 0 : 1, l_linger: 0)
-        setsockopt(socket, SOL_SOCKET, SO_LINGER, &reset, socklen_t(MemoryLayout<linger>.size))
-        close(socket)
+        await Self.hangUp(socket, after: delay, variant: variant)
       }
     }
   }
 
-  private static func send(_ path: String, token: String, to agent: Agent, upgrades: Bool = false) throws -> Int32 {
-    var lines = ["GET \(path) HTTP/1.1", "Host: 127.0.0.1", "X-Nomad-Token: \(token)"]
+  /// Closes a connection in order, or with a reset.
+  static func hangUp(_ socket: Int32, after delay: Duration, variant: Int) async {
+    // The seeded delay chooses the moment of the hang-up.
+    await sleep(for: delay)
+
+    var reset = linger(l_onoff: variant % 4 < 2 ? 0 : 1, l_linger: 0)
+    setsockopt(socket, SOL_SOCKET, SO_LINGER, &reset, socklen_t(MemoryLayout<linger>.size))
+    close(socket)
+  }
+
+  /// Sends a request, and returns its connection.
+  /// - Parameter length: the `Content-Length`, if it is not that of `body`.
+  static func send(
+    _ method: HTTPMethod, _ path: String, body: [UInt8] = [], length: Int? = nil, token: String, to agent: Agent,
+    upgrades: Bool = false
+  ) throws -> Int32 {
+    var lines = ["\(method.rawValue) \(path) HTTP/1.1", "Host: 127.0.0.1", "X-Nomad-Token: \(token)"]
+    if method != .get { lines.append("Content-Length: \(length ?? body.count)") }
     if upgrades {
       lines += ["Connection: Upgrade", "Upgrade: websocket", "Sec-WebSocket-Version: 13"]
       lines += ["Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA=="]
     }
 
     let socket = try #require(SocketAddress(host: "127.0.0.1", port: agent.httpPort)).dial(timeout: .seconds(60))
-    try socket.writeAll(Array((lines + ["", ""]).joined(separator: "\r\n").utf8))
+    try socket.writeAll(Array((lines + ["", ""]).joined(separator: "\r\n").utf8) + body)
     return socket.release()
   }
 

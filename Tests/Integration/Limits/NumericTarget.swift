@@ -25,9 +25,14 @@ struct NumericTarget: Sendable {
   /// What a path parameter stands for, by a segment before it.
   private(set) var ids: [String: String] = [:]
 
-  static func with(environment: [String: String] = [:], _ body: (NumericTarget) async throws -> Void) async throws {
+  /// - Parameter settings: more of the agent's configuration; `serverSettings`: more of its `server` block.
+  static func with(
+    environment: [String: String] = [:], settings: String = "", serverSettings: String = "",
+    _ body: (NumericTarget) async throws -> Void
+  ) async throws {
     try await Scratch.with { scratch in
-      let target = try await NumericTarget(scratch, environment: environment)
+      let target = try await NumericTarget(
+        scratch, environment: environment, settings: settings, serverSettings: serverSettings)
       try await body(target)
       // What was stored is read, scheduled, collected and saved.
       try await target.readEverything()
@@ -36,11 +41,13 @@ struct NumericTarget: Sendable {
     }
   }
 
-  private init(_ scratch: Scratch, environment: [String: String]) async throws {
+  private init(_ scratch: Scratch, environment: [String: String], settings: String, serverSettings: String) async throws
+  {
     consulPort = try FreePorts.next()
     agent = try Agent(
-      scratch, .development, settings: "acl { enabled = true }\nports { consul_api = \(consulPort) }",
-      clientSettings: "network_interface = \"lo\"", serverSettings: "job_max_count = 8", environment: environment)
+      scratch, .development, settings: "acl { enabled = true }\nports { consul_api = \(consulPort) }\n" + settings,
+      clientSettings: "network_interface = \"lo\"", serverSettings: "job_max_count = 8\n" + serverSettings,
+      environment: environment)
     try await agent.start()
     token = try #require(try await agent.request(.post, "/v1/acl/bootstrap").json["SecretID"]?.stringValue)
     try await ask(.put, "/v1/operator/scheduler/configuration", ["MemoryOversubscriptionEnabled": true])
