@@ -181,7 +181,7 @@ SOAK_SECONDS ?= 600
 soak: integration-tests test-tools ## for SOAK_SECONDS each: no election while every core is busy, and nothing left of objects that come and go
 	SERAI_SOAK_SECONDS=$(SOAK_SECONDS) $(RUN_TESTS) SoakTests
 
-hang-ups: integration-tests ## hang up 300 times on every route and RPC method; no task or descriptor may be left; as root
+hang-ups: integration-tests test-tools ## hang up 300 times on every route and RPC method; no task or descriptor may be left; as root
 	SERAI_ALL_SEEDS=1 $(RUN_TESTS) HangUpTests
 
 SANITIZED_SUITES ?= ^IntegrationTests

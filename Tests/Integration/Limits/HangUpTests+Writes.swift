@@ -44,7 +44,7 @@ extension HangUpTests {
       try await expectNothingKept(of: callers, by: agents, target)
 
       // No lock or budget has stayed with a caller.
-      for call in calls where !call.blocks { try await requireAccepted(call, by: target) }
+      for call in calls { try await requireAccepted(call, by: target) }
       for agent in agents {
         let answer = try await target.ask(
           .put, "/v1/client/images/load", bytes: [UInt8](repeating: 1, count: Self.announcedBytes),
@@ -77,22 +77,19 @@ extension HangUpTests {
 
   /// A request that is refused at once would test nothing.
   private func requireAccepted(_ call: Call, by target: NumericTarget) async throws {
-    guard call.blocks else {
-      var last = ""
-      // The work of an earlier call may still be in its way.
-      return try await until("\(call.path) succeeds", every: .milliseconds(200), orSay: { last }) {
-        let answer = try await target.ask(call.method, call.path, bytes: call.body.isEmpty ? nil : call.body)
-        last = answer.description
-        return answer.status.isSuccess
-      }
-    }
+    var answer: Agent.Answer?
 
-    let answer = try await withTimeout(.seconds(1)) {
-      try await target.agent.request(
-        call.method, call.path, body: String(decoding: call.body, as: UTF8.self),
-        headers: ["X-Nomad-Token": target.token])
+    // The work of an earlier call may still be in its way.
+    try await until("\(call.path) is accepted", every: .milliseconds(200), orSay: { answer?.description ?? "" }) {
+      answer = try await withTimeout(.seconds(call.blocks ? 1 : 60)) {
+        let request = HTTPClientRequest(
+          method: call.method, url: target.agent.address + call.path, headers: ["X-Nomad-Token": target.token],
+          body: call.body.isEmpty ? nil : call.body)
+        let response = try await target.agent.scratch.http.request(request)
+        return Agent.Answer(status: response.status, headers: response.headers, bytes: try await response.bytes())
+      }
+      return call.blocks ? answer == nil : answer?.status.isSuccess == true
     }
-    try #require(answer == nil, "\(call.path) does not block: \(answer?.description ?? "")")
   }
 
   // MARK: - The calls
