@@ -124,7 +124,7 @@ extension JobDifference {
         task, _ in isOnHostNetwork(task)
       },
       containers.container(
-        "Tasks get no AppArmor", "Containers get no AppArmor", say: "no AppArmor profile or SELinux label is applied"
+        "Tasks get no AppArmor", say: "no AppArmor profile or SELinux label is applied"
       ) { task, _ in
         task.mentions("apparmor", in: "security_opt") || task.mentions("label", in: "security_opt")
           || task.sets("apparmor_profile") || task.sets("selinux_opts")
