@@ -44,6 +44,7 @@ package final class DNSServer: Sendable {
 
     init(_ sockets: DNSListening, responder: DNSResponder) {
       (datagrams, connections, self.responder) = (sockets.datagrams, sockets.connections, responder)
+      datagrams.answerFromAskedAddress()
     }
   }
 
