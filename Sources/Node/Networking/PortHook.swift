@@ -1,9 +1,13 @@
 internal import Async
 internal import CNI
 package import ClientConfig
+internal import Codec
 package import Hooks
+internal import Lifecycle
+internal import Log
 internal import Model
 internal import Net
+internal import Services
 internal import Workload
 
 /// Fails a new allocation if the agent or another program of the host holds one of its ports. Ports that are mapped are probed
@@ -21,7 +25,7 @@ package final class PortHook: AllocationHook {
   }
 
   package func prerun(in context: isolated any HookContext) async throws(HookFailure) {
-    guard !isChecked else { return }
+    guard !isChecked else { return reportLostAddresses(in: context) }
     let ports: [TaskEnvironmentInput.Port] = context.plan.ports
     // The scheduler lets these through for `ignore_collision`.
     if let port = ports.first(where: { agentPorts.contains($0.hostPort) }) {
@@ -46,6 +50,33 @@ package final class PortHook: AllocationHook {
   }
 
   package func restore(in context: isolated any HookContext) async { isChecked = true }
+
+  /// The addresses of ports that the node no longer has, as after a reboot with a new DHCP lease.
+  /// - Parameter present: reads the host's addresses; nil if it cannot.
+  static func lostAddresses(among assigned: [String], nodeAddress: String, present: () -> [IPAddress]?) -> [String] {
+    let others: [IPAddress] = Set(assigned).subtracting([nodeAddress]).compactMap { IPAddress($0) }
+      .filter { !$0.isLoopback && !$0.isUnspecified }
+    guard !others.isEmpty, let present = present() else { return [] }
+
+    return others.filter { !present.contains($0) }.sorted().map(\.description)
+  }
+
+  /// The allocation is not failed for it, since the address may only be late, or floating between nodes.
+  private func reportLostAddresses(in context: isolated any HookContext) {
+    let lost = Self.lostAddresses(among: context.plan.ports.map(\.hostIP), nodeAddress: context.nodeAddress) {
+      // Without the list nothing is known to be lost.
+      try? EgressGate.nodeAddresses()
+    }
+    guard !lost.isEmpty else { return }
+
+    let id = String(context.id.description.prefix(8))
+    let text =
+      "This node no longer has the address \(lost.joined(separator: ", ")), at which the allocation's ports and services "
+      + "are published. Unless it comes back, replace the allocation with "
+      + "`serai alloc stop \(commandTarget(id, in: context.plan.allocation.namespace))`"
+    context.log.warn("the node has lost the address of a port", ["addresses": lost.joined(separator: ",")])
+    for task in context.plan.group.tasks { context.report(.driverMessage(text, at: Moment.now.wall), of: task.name) }
+  }
 
   /// The scheduler counts a port that is mapped on every address only on the node's first.
   private nonisolated(nonsending) func isTaken(_ port: UInt16, on host: String, nodeAddress: String) async -> Bool {
