@@ -31,9 +31,25 @@ enum NodeSelector: String, CaseIterable, Sendable {
   case oldest = "oldest_create_index"
 }
 
+/// The dynamic volumes that a drain does not move, so that their data ends with their machine.
+private struct StayingVolumes {
+  /// The nodes that have one. They are removed late and not spared, since some pools have a scratch volume on every node.
+  let nodes: Set<Identifier>
+  /// The nodes that have one with a sticky claim. Its job could never run again without it.
+  let claimedNodes: Set<Identifier>
+
+  init(_ state: StateReader) {
+    let staying = state.hostVolumes.map(\.value.value).filter { !$0.migrate }
+    let claimed = Set(state.hostVolumeClaims.map(\.value.value.volumeID))
+
+    nodes = Set(staying.map(\.nodeID))
+    claimedNodes = Set(staying.filter { claimed.contains($0.id) }.map(\.nodeID))
+  }
+}
+
 extension Pool {
   /// Up to `count` nodes to remove.
-  /// - Parameter servers: the names of the servers. Their nodes go last.
+  /// - Parameter servers: the names of the nodes that are servers too. They go last.
   func removals(_ count: Int, _ status: PoolStatus, _ state: StateReader, servers: Set<String>) -> [NodeRemoval] {
     let instances: Set<String> = Set(status.instances).subtracting(respectsProtection ? status.protectedInstances : [])
     let live: [(node: Node, instance: String)] = state.nodes.compactMap { _, node in
@@ -41,12 +57,14 @@ extension Pool {
     }
     // Terminating a machine with two nodes would end one that was not drained.
     let nodesPerInstance: [String: Int] = Dictionary(live.map { ($0.instance, 1) }, uniquingKeysWith: +)
-    let ranked: [(rank: (Int, Double), removal: NodeRemoval)] = live.compactMap { node, instance in
+    let volumes = StayingVolumes(state)
+    let ranked: [(rank: (Int, Int, Double), removal: NodeRemoval)] = live.compactMap { node, instance in
+      if volumes.claimedNodes.contains(node.id) { return nil }
       guard filter.admits(node), node.isSchedulable, nodesPerInstance[instance] == 1, let rank = rank(node, state)
       else { return nil }
       var removal: NodeRemoval = NodeRemoval()
       (removal.nodeID, removal.instanceID) = (node.id, instance)
-      return ((servers.contains(node.name) ? 1 : 0, rank), removal)
+      return ((servers.contains(node.name) ? 1 : 0, volumes.nodes.contains(node.id) ? 1 : 0, rank), removal)
     }
     return ranked.sorted { $0.rank < $1.rank }.prefix(count).map(\.removal)
   }

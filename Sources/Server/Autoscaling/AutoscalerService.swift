@@ -92,7 +92,7 @@ public actor AutoscalerService: AttachedAutoscaler {
   private var situation: Situation {
     Situation(
       state: server.reader, now: server.now, uptime: Nanoseconds(Clock.bootNanoseconds),
-      servers: Set(server.poolMembers.map(\.name) + [server.configuration.name]))
+      members: server.poolMembers.map(\.name) + [server.configuration.name], region: server.configuration.region)
   }
 
   /// Time is an input of the core, which decides at each tick what is due.

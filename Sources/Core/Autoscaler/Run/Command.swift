@@ -39,12 +39,18 @@ public struct Situation: Sendable {
   public let now: Timestamp
   /// A clock that is never set.
   public let uptime: Nanoseconds
-  /// The names of the servers.
+  /// The names of the nodes that are servers too.
   public let servers: Set<String>
 
   /// All of it.
-  public init(state: StateReader, now: Timestamp, uptime: Nanoseconds, servers: Set<String> = []) {
-    (self.state, self.now, self.uptime, self.servers) = (state, now, uptime, servers)
+  /// - Parameter members: the names of the servers of all regions, each as `node.region`.
+  public init(state: StateReader, now: Timestamp, uptime: Nanoseconds, members: [String] = [], region: String = "") {
+    self.state = state
+    self.now = now
+    self.uptime = uptime
+
+    let suffix = "." + region
+    servers = Set(members.filter { $0.hasSuffix(suffix) }.map { String($0.dropLast(suffix.count)) })
   }
 }
 

@@ -179,8 +179,8 @@ struct Controller: Sendable {
       // A deployment may be waiting for the very nodes that would be added.
       guard isShrinking else { return nil }
       let none: String =
-        "no node can be removed (it must be ready, eligible, outside of deployments, matched to an instance and "
-        + "allowed by \(pool.selector.rawValue))"
+        "no node can be removed (it must be ready, eligible, outside of deployments, without a sticky volume that cannot "
+        + "migrate, matched to an instance and allowed by \(pool.selector.rawValue))"
       return pool.unsettled(state) ?? (removals.isEmpty ? none : nil)
     }
   }

@@ -125,6 +125,37 @@ struct ScalingControlLoopTests {
     #expect(pool.removals(9, status, cluster.state.reader, servers: []).map(\.instanceID) == ["system"])
   }
 
+  @Test mutating func theNodesOfThisRegionsServersGoLast() throws {
+    let status = try addNodes()
+    let situation = Situation(
+      state: cluster.state.reader, now: cluster.situation.now, uptime: .zero,
+      members: ["empty.global", "system.europe"], region: "global")
+
+    let pool = Pool(provider: "", options: [:], filter: NodeFilter())
+    let removals = pool.removals(9, status, situation.state, servers: situation.servers)
+    #expect(removals.map(\.instanceID) == ["system", "half", "full", "empty"])
+  }
+
+  @Test(arguments: [(false, ["other", "data"]), (true, ["other"])])
+  mutating func aNodeWithAVolumeThatStaysGoesLateOrIfClaimedNever(isSticky: Bool, removed: [String]) throws {
+    var volume = DynamicHostVolume()
+    volume.id = Identifier(random: 1, 1)
+    volume.name = "data"
+    volume.namespace = "default"
+    volume.nodeID = try cluster.add(node: "data", volume: volume.id)
+    volume.canonicalize(updating: nil)
+    volume.state = DynamicHostVolume.ready
+    var change = HostVolumeChange()
+    change.volume = volume
+    try cluster.apply(.hostVolumeChange(change))
+    try cluster.add(node: "other")
+    try cluster.run(Jobfile(group: "volume \"v\" {\ntype = \"host\"\nsource = \"data\"\nsticky = \(isSticky)\n}"))
+
+    let pool = Pool(provider: "", options: [:], filter: NodeFilter(), selector: .oldest)
+    let status = PoolStatus(count: 2, instances: ["data", "other"])
+    #expect(pool.removals(9, status, cluster.state.reader, servers: []).map(\.instanceID) == removed)
+  }
+
   @Test mutating func theProvidersLimitsAndActivitiesCount() throws {
     autoscaler.filePolicies = try policies(poolFile(check("pass-through")))
     var status = PoolStatus(count: 1, instances: [], busy: "launching")

@@ -45,7 +45,9 @@ struct Cluster {
   }
 
   /// A node of 1,000 MHz and 1,000 MB.
-  @discardableResult mutating func add(node name: String, nodeClass: String = "a") throws -> Identifier {
+  @discardableResult mutating func add(node name: String, nodeClass: String = "a", volume: Identifier? = nil) throws
+    -> Identifier
+  {
     var node = Node()
     (node.id, node.name, node.nodeClass) = (Identifier(using: &random), name, nodeClass)
     (node.status, node.datacenter) = (.ready, "dc1")
@@ -56,6 +58,10 @@ struct Cluster {
     var resources = NodeResources()
     (resources.cpu.cpuShares, resources.memory.memoryMB, resources.disk.diskMB) = (1000, 1000, 100_000)
     node.nodeResources = resources
+    if let volume {
+      node.hostVolumes["data"] = HostVolumeInfo()
+      node.hostVolumes["data"]?.id = volume.description
+    }
     var registration = NodeRegistration()
     registration.node = node
     try apply(.nodeRegistration(registration))
