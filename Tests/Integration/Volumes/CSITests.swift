@@ -70,6 +70,12 @@ import Testing
       try await server.stop("app")
       try await cluster.expectReleased("copy")
 
+      // Both have the name "data", for which the provider has one volume.
+      try await server.succeeds("volume", "create", try cluster.specification("da-ta"))
+      #expect(try await server.serai("volume", "delete", "da-ta").errors.contains("also belongs to volume \"data\""))
+      #expect(Files.exists("\(cluster.store)/ext-data.volume"))
+      try await server.succeeds("volume", "deregister", "da-ta")
+
       #expect(try await server.serai("volume", "delete", "-secret", "password=wrong", "data").code == 1)
       #expect(try await server.get("/v1/volume/csi/data")["Schedulable"] == true)
       try await server.succeeds("volume", "delete", "data")

@@ -144,6 +144,7 @@ public struct CSIEndpoints: Subsystem {
   private func mark(_ key: CSIVolumeKey, isDeleting: Bool) async throws(ServerError) -> StoredCSIVolume {
     try await core.propose { state throws(ServerError) in
       var stored: StoredCSIVolume = try state.csiVolume(key)
+      if isDeleting { try state.requireSoleRegistration(of: stored) }
       stored.isDeleting = isDeleting
       return .csiVolumeUpsert(CSIVolumeUpsert(stored))
     }.reader.csiVolume(key)
@@ -181,6 +182,23 @@ public struct CSIEndpoints: Subsystem {
 }
 
 extension StateReader {
+  /// Refuses a volume whose storage is also another's, as when two namespaces have created the same name.
+  fileprivate func requireSoleRegistration(of stored: StoredCSIVolume) throws(ServerError) {
+    let volume = stored.volume
+    let twin = csiVolumes.first { key, row in
+      let other = row.value.volume
+      return key != stored.key && other.pluginID == volume.pluginID && other.externalID == volume.externalID
+    }
+    guard let twin else { return }
+
+    // The caller may have no right to read another namespace.
+    let owner = twin.key.namespace == volume.namespace ? "volume \"\(twin.key.id)\"" : "a volume of another namespace"
+    throw ServerError(
+      .conflict,
+      "the storage of volume \"\(volume.id)\" (\"\(volume.externalID)\") also belongs to \(owner), which would lose its "
+        + "data: use `serai volume deregister \(commandTarget(volume.id, in: volume.namespace))`")
+  }
+
   func csiVolume(_ key: CSIVolumeKey) throws(ServerError) -> StoredCSIVolume {
     guard let stored = csiVolumes[key] else { throw ServerError(.noSuchVolume(key)) }
     return stored.value

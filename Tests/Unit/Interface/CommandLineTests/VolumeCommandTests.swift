@@ -12,4 +12,13 @@ import Testing
     #expect(try await FakeAgent.run([kind, "status", "-json"], answers).outcome.output == "[]\n")
     #expect(try await FakeAgent.run([kind, "status", "fast"], answers).outcome.status == 1)
   }
+
+  @Test(arguments: ["delete", "deregister"]) func aVolumeThatOnlyBeginsAlikeStays(_ action: String) async throws {
+    let answers: [String: [FakeAgent.Answer]] = ["GET /v1/volumes": [#"[{"ID": "db-backup"}]"#]]
+    let (outcome, agent) = try await FakeAgent.run(["volume", action, "db"], answers)
+
+    #expect(outcome.status == 1)
+    #expect(outcome.errors.contains("to \(action) \"db-backup\", give its whole id"))
+    #expect(!agent.asked.contains { $0.hasPrefix("DELETE") })
+  }
 }
