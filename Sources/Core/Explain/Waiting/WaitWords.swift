@@ -104,6 +104,7 @@ struct WaitWords {
         + "while the rollout of a template is halted"
     case .disruptionBudget(let unavailable?):
       "no further allocation is stopped until \(name(ofInstance: unavailable.value)) is available"
+        + adviceIfPaused(unavailable.value)
     case .disruptionBudget(nil):
       "no further allocation is stopped until the missing ones are placed and available, or `count` is lowered"
     }
@@ -282,6 +283,13 @@ struct WaitWords {
       policy.lostAfter == nil
       ? "stop_on_client_after has passed" : "lost_after has passed: the reschedule block allows no second copy"
     return "\(start) replaced at \(moment(due)), when \(why)"
+  }
+
+  private func adviceIfPaused(_ allocation: StoredAllocation) -> String {
+    guard let task = allocation.taskStates.filter(\.value.isPaused).keys.min() else { return "" }
+
+    let target: String = commandTarget(String(allocation.id.description.prefix(8)), in: job.key.namespace)
+    return "; it is paused, and `serai alloc pause -state run \(target) \(shellWord(task))` resumes it"
   }
 
   private func name(ofInstance allocation: StoredAllocation) -> String {

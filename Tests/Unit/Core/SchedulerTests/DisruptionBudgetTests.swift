@@ -375,6 +375,20 @@ import Testing
     #expect(web.stored?.drainWarnings(web.cluster.reader) == (isSick ? [warning] : []))
   }
 
+  @Test func aDrainIsToldHowToResumeAPausedInstance() throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    let old = web.live
+    var (task, update, payload) = (TaskState(), AllocationStatusChange(), AllocationClientUpdates())
+    (task.state, task.paused) = (.pending, "force_pause")
+    (update.id, update.clientStatus, update.taskStates) = (old[0].id, .pending, ["main": task])
+    payload.updates = [update]
+    try web.cluster.apply(.allocationClientUpdates(payload))
+    try web.beginDrain(old[1].nodeID)
+
+    let command = "`serai alloc pause -state run -namespace default \(old[0].id.description.prefix(8)) main`"
+    #expect(web.stored?.drainWarnings(web.cluster.reader).first?.contains(command) == true)
+  }
+
   @Test(arguments: ["3", "2", "[23]"]) func aCrashingVersionTakesNoExcludedNodeDown(nodes: String) throws {
     var web = try ServingCluster(agent(on: "[12]"))
     var job = agent(on: nodes)
