@@ -18,7 +18,31 @@ final class JobHealthWatch: Sendable {
     /// The state after the last change that was noted; nil once that is judged.
     var state: Shared<StateReader>?
     var known: [JobKey: Known] = [:]
+    /// The jobs whose health also changes with nodes and other jobs. They are judged again in passes.
+    var waiting: Set<JobKey> = []
+    /// The jobs that the current pass has not reached.
+    var restOfPass: [JobKey] = []
+    /// The `statusIndex` at which that pass began.
+    var passIndex: UInt64 = 0
+
+    func needsPass(at state: Shared<StateReader>) -> Bool { !waiting.isEmpty && state.value.statusIndex > passIndex }
+
+    /// Takes the next waiting jobs to judge again, and keeps the state if more will follow.
+    mutating func continuePass(at current: Shared<StateReader>) -> [JobKey] {
+      if restOfPass.isEmpty, needsPass(at: current) {
+        restOfPass = Array(waiting)
+        passIndex = current.value.statusIndex
+      }
+
+      let next: [JobKey] = restOfPass.suffix(JobHealthWatch.waitingJobsAtOnce)
+      restOfPass.removeLast(next.count)
+      if !restOfPass.isEmpty || needsPass(at: current) { state = state ?? current }
+      return next
+    }
   }
+
+  /// A long queue must not delay the events of the jobs that have changed.
+  private static let waitingJobsAtOnce: Int = 100
 
   private struct Known {
     let health: JobHealth
@@ -44,7 +68,7 @@ final class JobHealthWatch: Sendable {
         contents.touched.formUnion(state.value.jobs.lazy.map(\.key))
         isTouched = true
       }
-      guard isTouched else { return false }
+      guard isTouched || contents.needsPass(at: state) else { return false }
       defer { contents.state = state }
       return contents.state == nil
     }
@@ -62,7 +86,7 @@ final class JobHealthWatch: Sendable {
     contents.withLock {
       let isTouched: Bool = $0.touched.contains(key) || $0.judging.contains(key) || $0.isAllTouched
       guard !isTouched, let health = $0.known[key]?.health else { return nil }
-      return health.waitReason.isZero || health.status == .failed ? health : nil
+      return health.dependsOnOthers ? nil : health
     }
   }
 
@@ -80,23 +104,28 @@ final class JobHealthWatch: Sendable {
   private func judgeTouchedJobs(beside core: ServerCore) async -> Duration {
     let (taken, isAll, touched) = contents.withLock { contents in
       defer { (contents.state, contents.judging, contents.touched) = (nil, contents.touched, []) }
-      if contents.isAllTouched { contents.known = [:] }
+      if contents.isAllTouched { (contents.known, contents.waiting, contents.passIndex) = ([:], [], 0) }
       defer { contents.isAllTouched = false }
       return (contents.state, contents.isAllTouched, contents.touched)
     }
     guard let taken else { return .zero }
 
+    let waiting: [JobKey] = contents.withLock { $0.continuePass(at: taken) }
+
     // Only now, so that it is not older than the state.
     let waits: WaitReport = .init(await core.dryRun)
     return await pool.run {
-      ContinuousClock().measure { self.judge(touched, isAll: isAll, in: taken.value, waits, to: core.events) }
+      ContinuousClock().measure {
+        self.judge(touched, and: waiting, isAll: isAll, in: taken.value, waits, to: core.events)
+      }
     }
   }
 
   private func judge(
-    _ touched: Set<JobKey>, isAll: Bool, in state: StateReader, _ waits: WaitReport, to events: EventBroker
+    _ touched: Set<JobKey>, and waiting: [JobKey], isAll: Bool, in state: StateReader, _ waits: WaitReport,
+    to events: EventBroker
   ) {
-    var keys: [JobKey] = isAll ? state.jobs.map { $0.key } : touched.sorted()
+    var keys: [JobKey] = isAll ? state.jobs.map { $0.key } : touched.union(waiting).sorted()
     var (parents, changed): (Set<JobKey>, [JobHealth]) = ([], [])
     var next: Int = 0
     while next < keys.count {
@@ -106,10 +135,15 @@ final class JobHealthWatch: Sendable {
         Known(health: JobHealth(of: job, in: state, waits: waits), parent: job.spec.value.parentKey)
       }
       let old: Known? = contents.withLock { contents in
+        if new?.health.dependsOnOthers == true { contents.waiting.insert(key) } else { contents.waiting.remove(key) }
         defer { contents.known[key] = new }
         return contents.known[key]
       }
       guard old?.health != new?.health else { continue }
+
+      // The figures in the reasons of a whole queue change with every placement, which is no news about each job.
+      if !touched.contains(key), let old, let new, old.health.differsOnlyInWords(from: new.health) { continue }
+
       if let health = new?.health ?? old?.health.afterPurge { changed.append(health) }
       if let parent = (new ?? old)?.parent, parents.insert(parent).inserted { keys.append(parent) }
     }
@@ -120,6 +154,13 @@ final class JobHealthWatch: Sendable {
 }
 
 extension JobHealth {
+  fileprivate var dependsOnOthers: Bool { !waitReason.isZero && status != .failed }
+
+  fileprivate func differsOnlyInWords(from other: JobHealth) -> Bool {
+    dependsOnOthers && status == other.status && waitReason == other.waitReason
+      && (wanted, running, passing) == (other.wanted, other.running, other.passing)
+  }
+
   /// The last word on a job that is gone; nil if it was known to have ended.
   fileprivate var afterPurge: JobHealth? {
     if [.stopped, .complete, .failed].contains(status) { return nil }

@@ -19,6 +19,17 @@ import Testing
     return seen.withLock { $0 }
   }
 
+  @Test func aWaitingJobHasAnEventWhenItsReasonChangesWithoutIt() async throws {
+    try await SecuredAPI.with { api in
+      try await api.manage(.put, "/v1/jobs", job("marker"))
+      _ = try await events("&topic=JobHealth", api, as: api.root, until: #""Status":"blocked""#)
+
+      try await api.manage(.put, "/v1/operator/scheduler/configuration", #"{"PauseEvalBroker": true}"#)
+      let reason = "the scheduler is paused"
+      #expect(try await events("&topic=JobHealth", api, as: api.root, until: reason).contains(reason))
+    }
+  }
+
   @Test func healthGoesToThoseWhoMayReadTheJobAndAskForIt() async throws {
     try await SecuredAPI.with { api in
       let token = try await api.token("dev", everything(in: "dev"))
