@@ -112,6 +112,32 @@ public struct PlanValidator {
     // What one allocation waits for is not free for another that starts at once.
     guard new.contains(where: { stopping.contains($0.id) || stopped.contains($0.id) }) else { return nil }
     return overbooking(from: NodeLoad(ofStarted: old), to: NodeLoad(ofStarted: new), on: node, diskTotal: diskTotal)
+      ?? earlyTakeOver(by: added.filter { state.allocation($0.id) == nil }, among: new, on: node)
+  }
+
+  /// Any megabyte is as good as another, but the heir of a port, core or device has to wait for the very allocation that has it.
+  private func earlyTakeOver(by placed: [Booking], among all: [Booking], on node: Node) -> String? {
+    let byID = Dictionary(all.map { ($0.id, $0) }) { first, _ in first }
+    let started = all.filter { $0.startsAfter.allSatisfy { byID[$0] == nil } }
+
+    for heir in placed where heir.sharesWith == nil && heir.startsAfter.contains(where: { byID[$0] != nil }) {
+      // It takes the place of what it waits for, and so inherits that allocation's waits.
+      var awaited: Set<Identifier> = []
+      var next = heir.startsAfter
+      while let id = next.popLast() {
+        if awaited.insert(id).inserted { next += byID[id]?.startsAfter ?? [] }
+      }
+
+      let others = started.filter { !awaited.contains($0.id) }
+      let before = NodeLoad(others) { _ in false }
+      let after = NodeLoad(others + [heir]) { _ in false }
+      let taken = after.resources.filter { $0.isExclusive && after[$0] > max(before[$0], $0.capacity(on: node)) }
+
+      if let resource = taken.map(\.description).min() {
+        return "it hands over \(resource) on node \"\(node.name)\" without waiting for its holder"
+      }
+    }
+    return nil
   }
 
   /// - Parameter diskTotal: the MB that no job keeps. Only a load beyond them needs a look at the node's ended allocations.

@@ -21,6 +21,14 @@ enum Resource: Hashable, CustomStringConvertible {
     }
   }
 
+  /// Whether it is one particular thing, and not an amount.
+  var isExclusive: Bool {
+    switch self {
+    case .cpu, .memory, .disk, .allocations: false
+    case .port, .core, .device: true
+    }
+  }
+
   func capacity(on node: Node) -> Int {
     let total = node.nodeResources
     let reserved = node.reservedResources

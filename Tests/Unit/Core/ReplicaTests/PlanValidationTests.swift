@@ -115,6 +115,21 @@ import Testing
     #expect(problem(next) == "")
   }
 
+  @Test(arguments: Exclusive.allCases, [true, false])
+  mutating func anHeirWaitsForTheHolderItself(resource: Exclusive, isCrossed: Bool) throws {
+    var holders = plan(placing: 1, with: resource)
+    holders.placements += plan(placing: 1, with: resource, number: 1).placements
+    try apply(.planResult(holders))
+    let old = holders.placements.map(\.id)
+
+    var heirs = plan(placing: 1, with: resource)
+    heirs.placements += plan(placing: 1, with: resource, number: 1).placements
+    heirs.changes = old.map(stop)
+    heirs.placements[0].startsAfter = [old[isCrossed ? 1 : 0]]
+    heirs.placements[1].startsAfter = [old[isCrossed ? 0 : 1]]
+    #expect(isCrossed ? problem(heirs).contains(resource.rawValue) : problem(heirs) == "")
+  }
+
   @Test mutating func aStandbyDoesNotShieldItsPredecessorFromPreemption() throws {
     let old = cluster.placed[0].id
     var full = plan(placing: 4)
