@@ -1,5 +1,6 @@
 #define _GNU_SOURCE
 #include <errno.h>
+#include <pthread.h>
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
@@ -35,7 +36,10 @@ int serai_propagate(const char *path, int recursive, uint64_t propagation) {
 struct errand {
   void (*body)(void *);
   void *context;
+  int result;
 };
+
+enum { STACK_BYTES = 512 << 10 };
 
 static int run(void *argument) {
   const struct errand *errand = argument;
@@ -44,17 +48,46 @@ static int run(void *argument) {
   return -result;
 }
 
-int serai_with_scratch_mounts(void (*body)(void *), void *context) {
-  const size_t size = 512 << 10;
-  char *stack = mmap(NULL, size, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
+static void *run_unshared(void *argument) {
+  struct errand *errand = argument;
+  errand->result = unshare(CLONE_FS | CLONE_NEWNS) < 0 ? -errno : -run(errand);
+  return NULL;
+}
+
+static int run_in_thread(struct errand *errand) {
+  pthread_attr_t attributes;
+  pthread_attr_init(&attributes);
+  pthread_attr_setstacksize(&attributes, STACK_BYTES);
+  pthread_t thread;
+  int error = pthread_create(&thread, &attributes, run_unshared, errand);
+  pthread_attr_destroy(&attributes);
+  if (error) return -error;
+
+  pthread_join(thread, NULL);
+  return errand->result;
+}
+
+static int run_in_process(struct errand *errand) {
+  char *stack = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS | MAP_STACK, -1, 0);
   if (stack == MAP_FAILED) return -errno;
   // No handler may run in a process that has this one's memory.
   uint64_t all = ~0ull, before;
   syscall(SYS_rt_sigprocmask, SIG_SETMASK, &all, &before, sizeof all);
-  struct errand errand = {body, context};
-  pid_t child = clone(run, stack + size, CLONE_VM | CLONE_VFORK | CLONE_FILES | CLONE_NEWNS, &errand);
+  pid_t child = clone(run, stack + STACK_BYTES, CLONE_VM | CLONE_VFORK | CLONE_FILES | CLONE_NEWNS, errand);
   int status = 0, result = child < 0 || waitpid(child, &status, __WALL) < 0 ? -errno : 0;
   syscall(SYS_rt_sigprocmask, SIG_SETMASK, &before, NULL, sizeof before);
-  munmap(stack, size);
+  munmap(stack, STACK_BYTES);
   return result < 0 ? result : WIFEXITED(status) ? -WEXITSTATUS(status) : -EINTR;
+}
+
+// A process that shares our memory also shares the thread id that Swift's runtime has cached, and takes locks under that id. If
+// another thread then waits for such a lock, the kernel refuses to unlock it (FUTEX_UNLOCK_PI), and both hang for good. Any
+// Swift code may take one, for example to initialise a global. So the agent, which calls from its pools, gets a real thread.
+//
+// The supervisor and its children run Swift on their main thread alone. They must start no thread: that fails once they have
+// unshared their process ids, and would keep them from entering a user namespace.
+int serai_with_scratch_mounts(void (*body)(void *), void *context) {
+  struct errand errand = {.body = body, .context = context};
+  const int is_main_thread = syscall(SYS_gettid) == syscall(SYS_getpid);
+  return is_main_thread ? run_in_process(&errand) : run_in_thread(&errand);
 }

@@ -72,7 +72,8 @@ public enum Proc {
 
   /// The mounts that this process sees, in the order of their making.
   public static func mounts() throws(SystemError) -> [MountInfo] {
-    mounts(in: try Files.readText("/proc/self/mountinfo", limit: 256 << 20))
+    // A thread of `ScratchMounts` has other mounts than its process.
+    mounts(in: try Files.readText("/proc/thread-self/mountinfo", limit: 256 << 20))
   }
 
   /// The mounts in the text of a mountinfo file; lines that make no sense are left out.

@@ -2,7 +2,7 @@ internal import CLinux
 
 /// A mount namespace that lasts for one call: for what can be done only with attached mounts, and must leave none behind.
 public enum ScratchMounts {
-  /// Runs `body` in a process that has this one's memory and descriptors, and a private copy of its mounts. The calling thread
+  /// Runs `body` in a thread or process that has our memory and descriptors, and a private copy of our mounts. The calling thread
   /// waits. Descriptors that were opened before lead to the original mounts, not to the copies.
   public static func run(_ body: () throws(SystemError) -> Void) throws(SystemError) {
     var failure: SystemError?

@@ -1,6 +1,7 @@
 import Glibc
 import Isolation
 import Linux
+import Synchronization
 import TestKit
 import Testing
 
@@ -22,5 +23,23 @@ import Testing
     }
     #expect(onSharedMount == onPrivateMount)
     #expect(types.first?.count == 1 && types.first == types.last, "\(types)")
+  }
+
+  /// Swift's runtime takes such locks unasked, so a probe shares them with all the agent's threads.
+  @Test func aProbeCanReleaseALockThatAnotherThreadWaitsFor() async throws {
+    final class Counter: Sendable { let value = Mutex(0) }
+    let counter = Counter()
+    // The calling thread caches its id at its first lock.
+    counter.value.withLock { $0 += 1 }
+
+    try ScratchMounts.run { () throws(SystemError) in
+      try counter.value.withLock { _ throws(SystemError) in
+        try DetachedThread.start { counter.value.withLock { $0 += 1 } }
+        // Nothing shows when the other thread begins to wait. If it is late, the test passes.
+        Clock.sleep(nanoseconds: 100_000_000)
+      }
+    }
+
+    try await until("the other thread has had the lock") { counter.value.withLock { $0 } == 2 }
   }
 }
