@@ -1,9 +1,6 @@
 internal import Glibc
 public import Linux
 
-func log2(_ x: Double) -> Double { Glibc.log2(x) }
-func pow(_ x: Double, _ y: Double) -> Double { Glibc.pow(x, y) }
-
 /// Where a host has its cgroups.
 public enum CgroupLayout: Sendable, Equatable {
   /// One hierarchy with all controllers (cgroup2) at this mount point.

@@ -163,12 +163,17 @@ public struct CgroupStatistics: Sendable, Equatable {
 
 /// Conversions between the two versions' units.
 public enum CgroupUnits {
-  /// v2 weight of v1 shares: the formula that container runtimes have agreed on (2 → 1, 1024 → 100, 262144 → 10000).
+  private static let defaultShares: UInt64 = 1024
+  private static let defaultWeight: UInt64 = 100
+  private static let highestWeight: UInt64 = 10_000
+
+  /// Returns the v2 weight for v1 shares.
+  ///
+  /// It is proportional, so that on a busy node each task gets the MHz that it reserved. The curve that container runtimes
+  /// use would give a task with 16 times the shares of another only 8 times the CPU.
   public static func weight(shares: UInt64) -> UInt64 {
-    if shares <= 2 { return 1 }
-    if shares >= 262_144 { return 10_000 }
-    let l = log2(Double(shares))
-    let weight = pow(10, (l * l + 125 * l) / 612 - 7.0 / 34)
-    return min(10_000, max(1, UInt64(weight.rounded(.up))))
+    let highestShares = highestWeight * defaultShares / defaultWeight
+    let rounded = (min(shares, highestShares) * defaultWeight + defaultShares / 2) / defaultShares
+    return max(rounded, 1)
   }
 }

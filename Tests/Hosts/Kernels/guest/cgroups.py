@@ -189,6 +189,28 @@ def disk_weight():
     require("no effect" not in str(agent.events(allocation)), "an event says that BFQ is missing")
 
 
+def processor_shares():
+    """Busy tasks share the CPU in the proportion of their `cpu`."""
+    script = "until [ -e /data/spin ]; do sleep 0.2; done; while [ -e /data/spin ]; do :; done; exec sleep 1d"
+    jobs = {"small": 40, "large": 640}
+    for job, megahertz in jobs.items():
+        start(job, agent.task("exec", script, Resources={"CPU": megahertz, "MemoryMB": 32}))
+    busy = [eventually(lambda: group_of(job)) for job in jobs]
+
+    def used_after(seconds):
+        time.sleep(seconds)
+        return [counter(group, "cpu.stat", "usage_usec") for group in busy]
+
+    (DATA / "spin").touch()
+    before = used_after(0.3)
+    after = used_after(1)
+    (DATA / "spin").unlink()
+    agent.stop(*jobs)
+
+    small, large = (end - begin for begin, end in zip(before, after))
+    require(12 * small < large < 24 * small, f"for 1 and 16 parts of the CPU, the tasks ran for {small} and {large} µs")
+
+
 def processor_and_process_limits():
     spinner = agent.task("exec", "while :; do :; done", config={"cpu_hard_limit": True})
     start("spinner", spinner)
@@ -223,7 +245,7 @@ groups = {}
 remote.start()
 if step(install) and step(tour.node, "v2") and step(several_tasks):
     for each in (statistics_and_commands, adoption, resize, export, names_without_the_agent, memory_under_pressure, disk_weight,
-                 processor_and_process_limits):
+                 processor_shares, processor_and_process_limits):
         step(each)
     step(tour.out_of_memory, "docker")
     step(write_limit)

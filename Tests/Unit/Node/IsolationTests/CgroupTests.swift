@@ -40,9 +40,9 @@ import Testing
     #expect(CgroupLayout.find(in: Proc.mounts(in: "")) { _ in "" } == nil)
   }
 
-  @Test func weightsFollowTheAgreedFormula() {
+  @Test func weightsAreProportionalToShares() {
     #expect(CgroupUnits.weight(shares: 0) == 1 && CgroupUnits.weight(shares: 2) == 1)
-    #expect(CgroupUnits.weight(shares: 1024) == 100)
+    #expect([100, 500, 1024, 4000, 64_000].map(CgroupUnits.weight(shares:)) == [10, 49, 100, 391, 6250])
     #expect(CgroupUnits.weight(shares: 262_144) == 10_000 && CgroupUnits.weight(shares: .max) == 10_000)
     let weights = (2...3000).map { CgroupUnits.weight(shares: UInt64($0)) }
     #expect(weights == weights.sorted())
