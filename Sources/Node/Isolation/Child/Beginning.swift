@@ -16,16 +16,15 @@ extension Child {
   /// What a child that has begun learns of its task.
   public struct Order {
     var plan: Plan
-    var cgroup: String
     var mounts: [Int32]
     var network: Int32?
 
     /// - Parameters:
     ///   - plan: one that can go on from the child's beginning.
-    ///   - cgroup: what the child's cgroup is called by now.
     ///   - descriptors: detached mounts (see `ChildResources`), then the network namespace if the plan joins one.
-    public init(plan: Plan, cgroup: String, descriptors: [Int32]) {
-      (self.plan, self.cgroup, mounts) = (plan, cgroup, descriptors)
+    public init(plan: Plan, descriptors: [Int32]) {
+      self.plan = plan
+      mounts = descriptors
       if plan.networkStep != nil { network = mounts.popLast() }
     }
   }
@@ -42,7 +41,6 @@ extension Child {
       let builder = try RootBuilder {
         let order = order()
         child.plan = order.plan
-        child.resources.cgroup = order.cgroup
         child.resources.mounts = order.mounts
         child.resources.network = order.network
         child.isBuilder = true

@@ -195,7 +195,7 @@ extension SupervisorServer {
     if let path = spec.sandbox.networkNamespace { files.append(OpenFile(try FileDescriptor.open(path))) }
     try withExtendedLifetime(files) { () throws(SystemError) in
       _ = try Channel.send(
-        SpareOrder.begin(cgroup: spare.cgroup).encoded, descriptors: files.map { $0.descriptor.number },
+        SpareOrder.begin.encoded, descriptors: files.map { $0.descriptor.number },
         over: spare.socket.socket, blocking: true)
     }
   }
@@ -332,10 +332,10 @@ enum SpareChild {
         while case .message(let received) = try Channel.receive(from: socket, blocking: true) {
           switch SpareOrder(decoding: received.bytes) {
           case .read(let request): plan = self.plan(of: request)
-          case .begin(let cgroup):
+          case .begin:
             // The supervisor has made the same plan: there is one.
             guard let plan else { exitNow(126) }
-            return Child.Order(plan: plan, cgroup: cgroup, descriptors: received.descriptors)
+            return Child.Order(plan: plan, descriptors: received.descriptors)
           }
         }
       } catch {
@@ -351,16 +351,15 @@ enum SpareOrder {
   /// To read a client's request for a start, as it has come. Perhaps another child gets the task.
   case read([UInt8])
   /// To become the task of the request that it has read last.
-  case begin(cgroup: String)
+  case begin
 
   var encoded: [UInt8] {
     switch self {
     case .read(let request): [0] + request
-    case .begin(let cgroup): [1] + cgroup.utf8
+    case .begin: [1]
     }
   }
   init(decoding bytes: [UInt8]) {
-    let rest = bytes.dropFirst()
-    self = bytes.first == 0 ? .read(Array(rest)) : .begin(cgroup: String(decoding: rest, as: UTF8.self))
+    self = bytes.first == 0 ? .read(Array(bytes.dropFirst())) : .begin
   }
 }
