@@ -17,4 +17,4 @@ SERAI_GVISOR=1 Tests/Support/run-tests.py "$bundle" --log "$log" --processes 2 -
 
 diff <(cut -d' ' -f1 <<<"$differences" | sort) <(sed -n 's/.* Test \([A-Za-z0-9]*\)(.* failed after .*/\1/p' "$log" | sort) ||
   { echo "'<' is listed but did not fail, and '>' failed but is not listed: see $log"; exit 1; }
-echo "$(grep -c ') passed after ' "$log") tests pass under gVisor, and $(wc -l <<<"$differences") differ as documented"
+echo "$(grep -cE ' Test [A-Za-z0-9]+\(.* passed after ' "$log") tests pass under gVisor, and $(wc -l <<<"$differences") differ as documented"

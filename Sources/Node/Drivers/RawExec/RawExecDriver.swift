@@ -89,7 +89,7 @@ public struct RawExecDriver: SupervisedDriver {
 
   func sandbox(for task: TaskStart) throws(DriverError) -> Sandbox { try Self.sandbox(for: task, settings) }
 
-  /// A cgroup with CPU shares, and nothing else: memory is not limited, as Nomad documents for this driver.
+  /// A cgroup with CPU shares, and nothing else: unlike on Nomad, memory is not limited, and released jobs rely on that.
   static func sandbox(for task: TaskStart, _ settings: Settings) throws(DriverError) -> Sandbox {
     let config = try Config(task.config)
     let environment = task.environment.filter { line in
