@@ -43,7 +43,8 @@ V2_PARTS ?= $(V2_ALL_PARTS)
 
 V2_BUNDLE ?= $(TEST_BUNDLE)
 PACKAGES.v2 := $(PACKAGES.integration) $(PACKAGES.cgroups) ibverbs-providers
-V2_PROGRAMS = $(addprefix $(dir $(V2_BUNDLE)),serai serai-supervisor serai-cni serai-proxy serai-device-test serai-device-nvidia)
+V2_PROGRAM_FOLDER = $(abspath $(or $(SERAI_PROGRAMS),$(dir $(V2_BUNDLE))))
+V2_PROGRAMS = $(addprefix $(V2_PROGRAM_FOLDER)/,serai serai-supervisor serai-cni serai-proxy serai-device-test serai-device-nvidia)
 V2_FILES = $(V2_BUNDLE) $(V2_PROGRAMS) $(BUILD)/registry Tests docs debian
 v2_selection = $(if $(filter rest,$(1)),--only '$(V2_FILTER)' --skip '$(call any_of,$(V2_NAMED_SUITES))',\
   --only '$(call any_of,$(or $(V2_SUITES.$(1)),$(1)))')
@@ -60,7 +61,8 @@ $(V2_TARGETS): test-v2-%:
 # Without building. The RDMA adapter is only in the guest's own network namespace, in which `--alone` runs a suite.
 test-v2-run: v2-setup
 	@export GUEST_PACKAGES='$(filter-out $(UI_PACKAGES) qemu-%,$(PACKAGES.v2))' GUEST_FILES='$(V2_FILES)'; failed=; \
-	$(foreach part,$(V2_PARTS),$(IN_GUEST) $(WHOLE_KERNEL) '$(HOSTS_FOLDER)/v2-$(part).log' Tests/Support/QemuGuest/suites.sh \
+	$(foreach part,$(V2_PARTS),$(IN_GUEST) $(WHOLE_KERNEL) '$(HOSTS_FOLDER)/v2-$(part).log' \
+	  env SERAI_PROGRAMS=$(V2_PROGRAM_FOLDER) Tests/Support/QemuGuest/suites.sh \
 	  $(V2_BUNDLE) $(call v2_selection,$(part)) --split $(SPLIT_TARGETS) --alone $(EXCLUSIVE_SUITES) SupervisorTests.LockedMemoryTests \
 	  || failed+=' $(part)';) \
 	[ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }

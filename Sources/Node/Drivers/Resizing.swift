@@ -41,7 +41,7 @@ extension SupervisedTasks {
       limits.cpus = nil
 
       // Version 2 would accept a lower limit, and kill the task to reach it.
-      if let limit = limits.memoryBytes, let used = try unreclaimableBytes(of: path, cgroups), used > limit {
+      if let limit = limits.memoryBytes, let used = try cgroups.unreclaimableBytes(of: path), used > limit {
         throw SystemError(
           "lower the memory limit to", "\(limit >> 20) MiB", .busy, advice: "the task uses \(used >> 20) MiB")
       }
@@ -49,21 +49,6 @@ extension SupervisedTasks {
     } catch {
       throw DriverError(.system, "\(error)")
     }
-  }
-
-  /// What is charged to a group, without the cached files that the kernel can drop. Nil without the memory controller.
-  private static func unreclaimableBytes(of path: String, _ cgroups: any CgroupDriver) throws(SystemError) -> UInt64? {
-    let tables: [String] = cgroups.views(path).map { $0.directory + "/memory.stat" }
-    guard let table = tables.first(where: { Files.exists($0) }) else { return nil }
-
-    // Files in a tmpfs count as cache too, but are on neither of these lists.
-    var remaining: UInt64 = try cgroups.statistics(path).memoryBytes
-    for line in try Files.readText(table, limit: 1 << 20).split(separator: "\n") {
-      let words: [Substring] = line.split(separator: " ")
-      guard words.count == 2, words[0] == "active_file" || words[0] == "inactive_file" else { continue }
-      remaining -= min(UInt64(words[1]) ?? 0, remaining)
-    }
-    return remaining
   }
 }
 

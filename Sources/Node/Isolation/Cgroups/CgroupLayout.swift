@@ -135,6 +135,18 @@ extension CgroupDriver {
     views(path).contains { CgroupFile.table($0.directory + "/pids.events")["max", default: 0] > 0 }
   }
 
+  /// Returns what is charged to a group, without the cached files that the kernel can drop. Nil without the memory controller.
+  public func unreclaimableBytes(of path: String) throws(SystemError) -> UInt64? {
+    let files = views(path).map { $0.directory + "/memory.stat" }
+    guard let file = files.first(where: { Files.exists($0) }) else { return nil }
+
+    // Files in a tmpfs count as cache too, but are on neither of these lists.
+    let parts = CgroupFile.table(in: try Files.readText(file, limit: 1 << 20))
+    let cached = parts["active_file", default: 0] + parts["inactive_file", default: 0]
+    let charged = try statistics(path).memoryBytes
+    return charged - min(cached, charged)
+  }
+
   /// Refuses limits that this host cannot enforce.
   ///
   /// - Parameter missing: what `unavailable(in:)` says of the group in which the limited one will be.

@@ -105,11 +105,25 @@ public struct CgroupV2: CgroupDriver, Equatable {
   }
 
   /// Pages that wait for a slowed disk fill the task's memory. At memory.max Linux 6.12 then kills the task, while above
-  /// memory.high it makes the task wait. The margin is narrow, because a task that does need more has to crawl through it
-  /// before it is killed.
+  /// memory.high it makes the task wait.
   private static func throttlingThreshold(below limit: UInt64) -> UInt64 {
     let widestMargin: UInt64 = 16 << 20
     return limit - min(limit / 16, widestMargin)
+  }
+
+  /// Keeps memory.high above the memory that waiting for the disk cannot free. Call this when the group reports memory events.
+  ///
+  /// Above memory.high the kernel can delay each new page by a tenth of a second. A task that leaks would hang there for minutes
+  /// instead of being killed, and one that needs nearly all its memory would hang for good. So the threshold moves halfway from
+  /// that memory to the limit. It is never lowered here, because the writer would have to wait for the slowed disk.
+  public func raiseThrottlingThreshold(of path: String) throws(SystemError) {
+    guard let threshold = CgroupFile.number(file(path, "memory.high")),
+      let limit = CgroupFile.number(file(path, "memory.max")), threshold < limit, hasWriteLimit(path),
+      let needed = try unreclaimableBytes(of: path)
+    else { return }
+
+    let halfway = limit - (limit - min(needed, limit)) / 2
+    if halfway > threshold { try CgroupFile.write(file(path, "memory.high"), "\(halfway)") }
   }
 
   /// Returns how much of a group's memory is protected from reclaim; 0 for a group that is gone.

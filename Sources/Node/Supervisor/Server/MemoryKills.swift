@@ -44,6 +44,9 @@ extension SupervisorServer {
       task.outOfMemorySince = nil
       unwatchMemory(of: task)
       watchMemory(of: task)
+      logFailure(of: "task \(task.id): raise its memory.high") {
+        try (cgroups as? CgroupV2)?.raiseThrottlingThreshold(of: task.record.cgroup)
+      }
     }
     let isNew: Bool = task.noteMemoryKills(cgroups.oomKills(task.record.cgroup))
     if isNew, killsAll {

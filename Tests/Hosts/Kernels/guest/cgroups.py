@@ -230,6 +230,15 @@ def write_limit():
     require(time.monotonic() - started > 8, "50 MiB were written faster than the limit allows")
 
 
+def leak_under_the_write_limit():
+    """A task that does need more memory is killed within seconds, and does not hang where writers are slowed down."""
+    started = time.monotonic()
+    agent.submit("leak", "batch", [agent.task("exec", "exec /usr/bin/python3 -Sc 'b\"x\" * (200 << 20)'", memory=96)])
+    allocation = agent.ended("leak")
+    require("OOM Killed" in str(agent.events(allocation)), agent.account(allocation))
+    require(time.monotonic() - started < 12, "the task hung before it was killed")
+
+
 def no_cgroup_left():
     agent.stop_all()
     spares = Path("/var/lib/serai/client/supervisor/tasks")
@@ -249,8 +258,7 @@ if step(install) and step(tour.node, "v2") and step(several_tasks):
         step(each)
     step(tour.out_of_memory, "docker")
     step(write_limit)
-    # The write limit must not keep a task alive that does need more memory.
-    step(tour.out_of_memory, "exec")
+    step(leak_under_the_write_limit)
     step(no_cgroup_left)
 
 if steps.failed:

@@ -97,6 +97,22 @@ import Testing
     }
   }
 
+  /// Each group is at its threshold of 120 MiB, below a limit of 128.
+  @Test(arguments: [(cachedMiB: 100, raisedMiB: 120), (cachedMiB: 4, raisedMiB: 122), (cachedMiB: 0, raisedMiB: 124)])
+  func v2StopsThrottlingMemoryThatIsNoCache(cachedMiB: Int, raisedMiB: Int) throws {
+    try withTree([]) { base in
+      try populate(
+        base + "/t",
+        [
+          "io.max": "8:0 wbps=9", "memory.max": "\(128 << 20)", "memory.high": "\(120 << 20)",
+          "memory.current": "\(120 << 20)", "memory.stat": "active_file 0\ninactive_file \(cachedMiB << 20)\n",
+        ])
+      try CgroupV2(mount: base).raiseThrottlingThreshold(of: "t")
+
+      #expect(try text(base + "/t/memory.high") == "\(raisedMiB << 20)")
+    }
+  }
+
   @Test func v2StatisticsAndOOMAreRead() throws {
     try withTree([]) { base in
       try populate(
