@@ -45,6 +45,7 @@ extension SupervisedTasks {
         throw SystemError(
           "lower the memory limit to", "\(limit >> 20) MiB", .busy, advice: "the task uses \(used >> 20) MiB")
       }
+      if let limit = limits.memoryBytes { try (cgroups as? CgroupV2)?.reclaim(path, downTo: limit) }
       try cgroups.apply(limits, to: path)
     } catch {
       throw DriverError(.system, "\(error)")

@@ -126,6 +126,23 @@ public struct CgroupV2: CgroupDriver, Equatable {
     if halfway > threshold { try CgroupFile.write(file(path, "memory.high"), "\(halfway)") }
   }
 
+  /// Frees a group's cache until the rest fits a lower limit. Does nothing before Linux 5.19. Blocks.
+  ///
+  /// Lowering memory.max frees it too, but kills the task if its unwritten data does not reach the disk soon enough.
+  /// - Throws: EBUSY in that case, as version 1 does for such a limit.
+  public func reclaim(_ path: String, downTo limit: UInt64) throws(SystemError) {
+    guard let charged = CgroupFile.number(file(path, "memory.current")), charged > limit else { return }
+
+    do throws(SystemError) {
+      try CgroupFile.write(file(path, "memory.reclaim"), "\(charged - limit)", optional: true)
+    } catch {
+      guard error.errno == .wouldBlock else { throw error }
+      throw SystemError(
+        "lower the memory limit to", "\(limit >> 20) MiB", .busy,
+        advice: "the task's cached files are in use, or not yet written to the disk")
+    }
+  }
+
   /// Returns how much of a group's memory is protected from reclaim; 0 for a group that is gone.
   public func protectedBytes(of path: String) -> UInt64 { CgroupFile.number(file(path, "memory.low")) ?? 0 }
 

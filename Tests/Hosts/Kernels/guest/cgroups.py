@@ -50,10 +50,14 @@ def install():
     agent.await_node()
 
 
-def start(job, task, **group):
-    """Starts a service, or updates it, with the host volume and a variable by which its processes are found."""
+def submit(job, task, **group):
+    """Registers a service, or updates it, with the host volume and a variable by which its processes are found."""
     volumes, mounts = agent.volume("data")
     agent.submit(job, "service", [task | mounts | {"Env": {"MARK": job}, "KillSignal": "SIGKILL"}], **volumes, **group)
+
+
+def start(job, task, **group):
+    submit(job, task, **group)
     return agent.running(job)[0]
 
 
@@ -239,6 +243,24 @@ def leak_under_the_write_limit():
     require(time.monotonic() - started < 12, "the task hung before it was killed")
 
 
+def shrinking_with_unwritten_data():
+    """A resize that the task's unwritten data does not fit stops the task in order, instead of having it killed for memory."""
+    agent.request("PUT", "namespace", {"Name": "default", "TrafficLimits": {"DiskWriteMB": 1}})
+    script = "[ -e /data/written ] || dd if=/dev/zero of=/local/file bs=1M count=30; touch /data/written; exec sleep 1d"
+
+    def sized(memory):
+        return agent.task("exec", script, Resources={"CPU": 10, "MemoryMB": memory, "Resize": "in_place"})
+
+    def events():
+        return str([agent.events(allocation) for allocation in agent.get("job/shrinking/allocations")])
+
+    start("shrinking", sized(256))
+    eventually((DATA / "written").stat)
+    submit("shrinking", sized(12))
+    eventually(lambda: require("Terminated" in events() or "Resized" in events(), "the task is neither resized nor stopped"))
+    require("OOM Killed" not in events(), events())
+
+
 def no_cgroup_left():
     agent.stop_all()
     spares = Path("/var/lib/serai/client/supervisor/tasks")
@@ -259,6 +281,7 @@ if step(install) and step(tour.node, "v2") and step(several_tasks):
     step(tour.out_of_memory, "docker")
     step(write_limit)
     step(leak_under_the_write_limit)
+    step(shrinking_with_unwritten_data)
     step(no_cgroup_left)
 
 if steps.failed:

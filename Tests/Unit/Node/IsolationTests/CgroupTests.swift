@@ -113,6 +113,16 @@ import Testing
     }
   }
 
+  @Test(arguments: [(limit: 1000, reclaimed: "3096"), (limit: 4096, reclaimed: "")])
+  func v2ReclaimsWhatExceedsALowerLimit(limit: Int, reclaimed: String) throws {
+    try withTree([]) { base in
+      try populate(base + "/t", ["memory.current": "4096\n", "memory.reclaim": ""])
+      try CgroupV2(mount: base).reclaim("t", downTo: UInt64(limit))
+
+      #expect(try text(base + "/t/memory.reclaim") == reclaimed)
+    }
+  }
+
   @Test func v2StatisticsAndOOMAreRead() throws {
     try withTree([]) { base in
       try populate(
