@@ -1,9 +1,6 @@
 internal import Glibc
 public import Linux
 
-func log2(_ x: Double) -> Double { Glibc.log2(x) }
-func pow(_ x: Double, _ y: Double) -> Double { Glibc.pow(x, y) }
-
 /// Where a host has its cgroups.
 public enum CgroupLayout: Sendable, Equatable {
   /// One hierarchy with all controllers (cgroup2) at this mount point.
@@ -136,6 +133,18 @@ extension CgroupDriver {
   /// Returns whether the kernel has ever refused the group a process or a thread.
   public func hasReachedProcessLimit(_ path: String) -> Bool {
     views(path).contains { CgroupFile.table($0.directory + "/pids.events")["max", default: 0] > 0 }
+  }
+
+  /// Returns what is charged to a group, without the cached files that the kernel can drop. Nil without the memory controller.
+  public func unreclaimableBytes(of path: String) throws(SystemError) -> UInt64? {
+    let files = views(path).map { $0.directory + "/memory.stat" }
+    guard let file = files.first(where: { Files.exists($0) }) else { return nil }
+
+    // Files in a tmpfs count as cache too, but are on neither of these lists.
+    let parts = CgroupFile.table(in: try Files.readText(file, limit: 1 << 20))
+    let cached = parts["active_file", default: 0] + parts["inactive_file", default: 0]
+    let charged = try statistics(path).memoryBytes
+    return charged - min(cached, charged)
   }
 
   /// Refuses limits that this host cannot enforce.

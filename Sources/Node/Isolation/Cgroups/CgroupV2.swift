@@ -105,11 +105,42 @@ public struct CgroupV2: CgroupDriver, Equatable {
   }
 
   /// Pages that wait for a slowed disk fill the task's memory. At memory.max Linux 6.12 then kills the task, while above
-  /// memory.high it makes the task wait. The margin is narrow, because a task that does need more has to crawl through it
-  /// before it is killed.
+  /// memory.high it makes the task wait.
   private static func throttlingThreshold(below limit: UInt64) -> UInt64 {
     let widestMargin: UInt64 = 16 << 20
     return limit - min(limit / 16, widestMargin)
+  }
+
+  /// Keeps memory.high above the memory that waiting for the disk cannot free. Call this when the group reports memory events.
+  ///
+  /// Above memory.high the kernel can delay each new page by a tenth of a second. A task that leaks would hang there for minutes
+  /// instead of being killed, and one that needs nearly all its memory would hang for good. So the threshold moves halfway from
+  /// that memory to the limit. It is never lowered here, because the writer would have to wait for the slowed disk.
+  public func raiseThrottlingThreshold(of path: String) throws(SystemError) {
+    guard let threshold = CgroupFile.number(file(path, "memory.high")),
+      let limit = CgroupFile.number(file(path, "memory.max")), threshold < limit, hasWriteLimit(path),
+      let needed = try unreclaimableBytes(of: path)
+    else { return }
+
+    let halfway = limit - (limit - min(needed, limit)) / 2
+    if halfway > threshold { try CgroupFile.write(file(path, "memory.high"), "\(halfway)") }
+  }
+
+  /// Frees a group's cache until the rest fits a lower limit. Does nothing before Linux 5.19. Blocks.
+  ///
+  /// Lowering memory.max frees it too, but kills the task if its unwritten data does not reach the disk soon enough.
+  /// - Throws: EBUSY in that case, as version 1 does for such a limit.
+  public func reclaim(_ path: String, downTo limit: UInt64) throws(SystemError) {
+    guard let charged = CgroupFile.number(file(path, "memory.current")), charged > limit else { return }
+
+    do throws(SystemError) {
+      try CgroupFile.write(file(path, "memory.reclaim"), "\(charged - limit)", optional: true)
+    } catch {
+      guard error.errno == .wouldBlock else { throw error }
+      throw SystemError(
+        "lower the memory limit to", "\(limit >> 20) MiB", .busy,
+        advice: "the task's cached files are in use, or not yet written to the disk")
+    }
   }
 
   /// Returns how much of a group's memory is protected from reclaim; 0 for a group that is gone.

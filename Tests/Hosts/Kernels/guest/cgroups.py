@@ -50,10 +50,14 @@ def install():
     agent.await_node()
 
 
-def start(job, task, **group):
-    """Starts a service, or updates it, with the host volume and a variable by which its processes are found."""
+def submit(job, task, **group):
+    """Registers a service, or updates it, with the host volume and a variable by which its processes are found."""
     volumes, mounts = agent.volume("data")
     agent.submit(job, "service", [task | mounts | {"Env": {"MARK": job}, "KillSignal": "SIGKILL"}], **volumes, **group)
+
+
+def start(job, task, **group):
+    submit(job, task, **group)
     return agent.running(job)[0]
 
 
@@ -189,6 +193,28 @@ def disk_weight():
     require("no effect" not in str(agent.events(allocation)), "an event says that BFQ is missing")
 
 
+def processor_shares():
+    """Busy tasks share the CPU in the proportion of their `cpu`."""
+    script = "until [ -e /data/spin ]; do sleep 0.2; done; while [ -e /data/spin ]; do :; done; exec sleep 1d"
+    jobs = {"small": 40, "large": 640}
+    for job, megahertz in jobs.items():
+        start(job, agent.task("exec", script, Resources={"CPU": megahertz, "MemoryMB": 32}))
+    busy = [eventually(lambda: group_of(job)) for job in jobs]
+
+    def used_after(seconds):
+        time.sleep(seconds)
+        return [counter(group, "cpu.stat", "usage_usec") for group in busy]
+
+    (DATA / "spin").touch()
+    before = used_after(0.3)
+    after = used_after(1)
+    (DATA / "spin").unlink()
+    agent.stop(*jobs)
+
+    small, large = (end - begin for begin, end in zip(before, after))
+    require(12 * small < large < 24 * small, f"for 1 and 16 parts of the CPU, the tasks ran for {small} and {large} µs")
+
+
 def processor_and_process_limits():
     spinner = agent.task("exec", "while :; do :; done", config={"cpu_hard_limit": True})
     start("spinner", spinner)
@@ -208,6 +234,33 @@ def write_limit():
     require(time.monotonic() - started > 8, "50 MiB were written faster than the limit allows")
 
 
+def leak_under_the_write_limit():
+    """A task that does need more memory is killed within seconds, and does not hang where writers are slowed down."""
+    started = time.monotonic()
+    agent.submit("leak", "batch", [agent.task("exec", "exec /usr/bin/python3 -Sc 'b\"x\" * (200 << 20)'", memory=96)])
+    allocation = agent.ended("leak")
+    require("OOM Killed" in str(agent.events(allocation)), agent.account(allocation))
+    require(time.monotonic() - started < 12, "the task hung before it was killed")
+
+
+def shrinking_with_unwritten_data():
+    """A resize that the task's unwritten data does not fit stops the task in order, instead of having it killed for memory."""
+    agent.request("PUT", "namespace", {"Name": "default", "TrafficLimits": {"DiskWriteMB": 1}})
+    script = "[ -e /data/written ] || dd if=/dev/zero of=/local/file bs=1M count=30; touch /data/written; exec sleep 1d"
+
+    def sized(memory):
+        return agent.task("exec", script, Resources={"CPU": 10, "MemoryMB": memory, "Resize": "in_place"})
+
+    def events():
+        return str([agent.events(allocation) for allocation in agent.get("job/shrinking/allocations")])
+
+    start("shrinking", sized(256))
+    eventually((DATA / "written").stat)
+    submit("shrinking", sized(12))
+    eventually(lambda: require("Terminated" in events() or "Resized" in events(), "the task is neither resized nor stopped"))
+    require("OOM Killed" not in events(), events())
+
+
 def no_cgroup_left():
     agent.stop_all()
     spares = Path("/var/lib/serai/client/supervisor/tasks")
@@ -223,12 +276,12 @@ groups = {}
 remote.start()
 if step(install) and step(tour.node, "v2") and step(several_tasks):
     for each in (statistics_and_commands, adoption, resize, export, names_without_the_agent, memory_under_pressure, disk_weight,
-                 processor_and_process_limits):
+                 processor_shares, processor_and_process_limits):
         step(each)
     step(tour.out_of_memory, "docker")
     step(write_limit)
-    # The write limit must not keep a task alive that does need more memory.
-    step(tour.out_of_memory, "exec")
+    step(leak_under_the_write_limit)
+    step(shrinking_with_unwritten_data)
     step(no_cgroup_left)
 
 if steps.failed:

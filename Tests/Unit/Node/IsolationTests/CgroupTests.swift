@@ -40,9 +40,9 @@ import Testing
     #expect(CgroupLayout.find(in: Proc.mounts(in: "")) { _ in "" } == nil)
   }
 
-  @Test func weightsFollowTheAgreedFormula() {
+  @Test func weightsAreProportionalToShares() {
     #expect(CgroupUnits.weight(shares: 0) == 1 && CgroupUnits.weight(shares: 2) == 1)
-    #expect(CgroupUnits.weight(shares: 1024) == 100)
+    #expect([100, 500, 1024, 4000, 64_000].map(CgroupUnits.weight(shares:)) == [10, 49, 100, 391, 6250])
     #expect(CgroupUnits.weight(shares: 262_144) == 10_000 && CgroupUnits.weight(shares: .max) == 10_000)
     let weights = (2...3000).map { CgroupUnits.weight(shares: UInt64($0)) }
     #expect(weights == weights.sorted())
@@ -94,6 +94,32 @@ import Testing
 
       let limitsWrites = rates.hasPrefix("8:0 wbps")
       #expect(try text(base + "/t/memory.high") == (limitsWrites ? "\(60 << 20)" : ""))
+    }
+  }
+
+  /// Each group is at its threshold of 120 MiB, below a limit of 128.
+  @Test(arguments: [(cachedMiB: 100, raisedMiB: 120), (cachedMiB: 4, raisedMiB: 122), (cachedMiB: 0, raisedMiB: 124)])
+  func v2StopsThrottlingMemoryThatIsNoCache(cachedMiB: Int, raisedMiB: Int) throws {
+    try withTree([]) { base in
+      try populate(
+        base + "/t",
+        [
+          "io.max": "8:0 wbps=9", "memory.max": "\(128 << 20)", "memory.high": "\(120 << 20)",
+          "memory.current": "\(120 << 20)", "memory.stat": "active_file 0\ninactive_file \(cachedMiB << 20)\n",
+        ])
+      try CgroupV2(mount: base).raiseThrottlingThreshold(of: "t")
+
+      #expect(try text(base + "/t/memory.high") == "\(raisedMiB << 20)")
+    }
+  }
+
+  @Test(arguments: [(limit: 1000, reclaimed: "3096"), (limit: 4096, reclaimed: "")])
+  func v2ReclaimsWhatExceedsALowerLimit(limit: Int, reclaimed: String) throws {
+    try withTree([]) { base in
+      try populate(base + "/t", ["memory.current": "4096\n", "memory.reclaim": ""])
+      try CgroupV2(mount: base).reclaim("t", downTo: UInt64(limit))
+
+      #expect(try text(base + "/t/memory.reclaim") == reclaimed)
     }
   }
 
