@@ -71,7 +71,23 @@ public final class FileSink: LogSink {
   public func append(line: String) throws(LogFileError) {
     let now = clock()
     let bytes = Array(line.utf8) + [UInt8(ascii: "\n")]
+    let path = "\(directory)/\(stem)\(suffix)"
     let failure: Int32? = file.withLock { file in
+      // Another program, such as logrotate, may have moved or deleted the file. Later lines belong into a new one.
+      var held = stat()
+      var named = stat()
+      let exists = fstat(file.descriptor, &held) == 0 && stat(path, &named) == 0
+      if !exists || named.st_ino != held.st_ino || named.st_dev != held.st_dev {
+        let opened = Self.open(path, permissions)
+        if opened.descriptor >= 0 {
+          close(file.descriptor)
+          file = OpenFile(descriptor: opened.descriptor, bytes: opened.size, openedAt: now)
+        } else if held.st_nlink == 0 {
+          // A moved file still keeps the line, but a deleted one does not.
+          return opened.errno
+        }
+      }
+
       let full = rotation.bytes > 0 && file.bytes > 0 && file.bytes + bytes.count > rotation.bytes
       let old = rotation.seconds > 0 && now - file.openedAt >= rotation.seconds && file.bytes > 0
       if full || old { rotate(&file, now: now) }
@@ -90,7 +106,7 @@ public final class FileSink: LogSink {
       file.bytes += done
       return nil
     }
-    if let failure { throw LogFileError(path: "\(directory)/\(stem)\(suffix)", errno: failure) }
+    if let failure { throw LogFileError(path: path, errno: failure) }
   }
 
   private func rotate(_ file: inout OpenFile, now: Int) {

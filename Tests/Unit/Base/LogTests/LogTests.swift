@@ -111,6 +111,26 @@ private final class MemorySink: LogSink {
     #expect(try fileNames(in: folder.path) == ["agent-1009.log", "agent-1010.log", "agent.log"])
   }
 
+  @Test func aMovedOrDeletedFileIsReplaced() throws {
+    let folder = try TemporaryFolder()
+    let directory = folder.path + "/audit"
+    let path = directory + "/audit.log"
+    try #require(mkdir(directory, 0o700) == 0)
+    let sink = try FileSink(path: path, clock: { 0 })
+
+    try #require(rename(path, path + ".1") == 0)
+    try sink.append(line: "after a move")
+    #expect(try fileNames(in: directory) == ["audit.log", "audit.log.1"])
+
+    try #require(unlink(path) == 0 && unlink(path + ".1") == 0)
+    try sink.append(line: "after a deletion")
+    #expect(try fileNames(in: directory) == ["audit.log"])
+
+    // Without its directory the line is lost, which an enforced audit log has to know.
+    try #require(unlink(path) == 0 && rmdir(directory) == 0)
+    #expect(throws: LogFileError.self) { try sink.append(line: "without a directory") }
+  }
+
   @Test func anUnwritablePathIsNamedInTheError() {
     let error = #expect(throws: LogFileError.self) {
       try FileSink(path: "/nonexistent/serai/agent.log", clock: { 0 })
