@@ -166,8 +166,25 @@ struct PrivateKey: ~Copyable {
     pointer = key
   }
 
+  /// How a P-256 key begins in DER: a sequence of 119 bytes, version 1, and a scalar of 32 bytes (RFC 5915 §3).
+  private static let standardHeader: [UInt8] = [0x30, 0x77, 0x02, 0x01, 0x01, 0x04, 0x20]
+
   /// A new one on NIST P-256.
+  ///
+  /// GnuTLS writes the scalar as a signed number, which has 33 bytes for every second key. Strict readers, such as
+  /// Python's `cryptography`, refuse those. So such keys are discarded, which costs one bit of 256.
   static func generated() throws(TLSError) -> PrivateKey {
+    // A library that writes another header altogether must not keep this loop running.
+    for _ in 0..<64 {
+      let key = try anyOnP256()
+      var datum = gnutls_datum_t()
+      try check(gnutls_x509_privkey_export2(key.pointer, GNUTLS_X509_FMT_DER, &datum), "make a private key")
+      if take(&datum).starts(with: standardHeader) { return key }
+    }
+    return try anyOnP256()
+  }
+
+  private static func anyOnP256() throws(TLSError) -> PrivateKey {
     let key = try PrivateKey("make a private key")
     try check(
       gnutls_x509_privkey_generate(key.pointer, GNUTLS_PK_ECDSA, serai_gnutls_p256(), 0), "make a private key")

@@ -13,15 +13,15 @@ public enum KeyAlgorithm: Sendable, Equatable {
   public func generate() throws(TLSError) -> [UInt8] {
     let operation = "generate a private key"
     try TLSLibrary.require(for: operation)
-    let (algorithm, bits): (gnutls_pk_algorithm_t, UInt32) =
-      switch self {
-      case .rsa(let bits): (GNUTLS_PK_RSA, bits)
-      case .dsa: (GNUTLS_PK_DSA, 2048)
-      case .ecdsa: (GNUTLS_PK_ECDSA, serai_gnutls_p256())
-      case .ed25519: (GNUTLS_PK_EDDSA_ED25519, 256)
-      }
+
     let key = try PrivateKey(operation)
-    try check(gnutls_x509_privkey_generate(key.pointer, algorithm, bits, 0), operation)
+    switch self {
+    case .ecdsa: return try PrivateKey.generated().pem()
+    case .rsa(let bits): try check(gnutls_x509_privkey_generate(key.pointer, GNUTLS_PK_RSA, bits, 0), operation)
+    case .dsa: try check(gnutls_x509_privkey_generate(key.pointer, GNUTLS_PK_DSA, 2048, 0), operation)
+    case .ed25519: try check(gnutls_x509_privkey_generate(key.pointer, GNUTLS_PK_EDDSA_ED25519, 256, 0), operation)
+    }
+
     guard self == .ed25519 else { return try key.pem() }
     // Ed25519 has no format of its own; it is written as PKCS #8.
     var datum = gnutls_datum_t()
