@@ -111,6 +111,7 @@
   DO(gnutls_x509_crt_get_fingerprint)                                                                                 \
   DO(gnutls_x509_crt_get_issuer_dn3)                                                                                  \
   DO(gnutls_x509_crt_get_key_id)                                                                                      \
+  DO(gnutls_x509_crt_get_key_purpose_oid)                                                                             \
   DO(gnutls_x509_crt_get_subject_alt_name)                                                                            \
   DO(gnutls_x509_crt_get_subject_key_id)                                                                              \
   DO(gnutls_x509_crt_import)                                                                                          \

@@ -44,6 +44,10 @@ extension TLSFiles {
         !chain[0].dnsNames.contains(name)
       {
         flaw = CertificateProblem(.wrongName, "is for \(chain[0].dnsNames.joined(separator: ", ")), not for \(name)")
+      } else if section.enableRPC, try !Certificate(pem: chain[0].pem).isForClients {
+        // Open connections outlast a reload, so the refusal itself may come weeks later.
+        flaw = CertificateProblem(
+          .wrongUsage, "is not for TLS clients, so servers will refuse this agent's connections")
       } else {
         flaw = nil
       }

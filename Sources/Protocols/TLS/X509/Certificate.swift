@@ -61,6 +61,24 @@ public struct Certificate: ~Copyable {
   /// Whether it may sign others.
   public var isAuthority: Bool { gnutls_x509_crt_get_ca_status(pointer, nil) > 0 }
 
+  /// Whether its extended key usage lets a TLS client show it. Without that extension, every use is allowed.
+  public var isForClients: Bool {
+    var index: UInt32 = 0
+    while let purpose = keyPurpose(at: index) {
+      if purpose == GNUTLS_KP_TLS_WWW_CLIENT || purpose == GNUTLS_KP_ANY { return true }
+      index += 1
+    }
+    return index == 0
+  }
+
+  /// The object identifier of an extended key usage; nil after the last.
+  private func keyPurpose(at index: UInt32) -> String? {
+    var bytes = [UInt8](repeating: 0, count: 256)
+    var count = bytes.count
+    guard gnutls_x509_crt_get_key_purpose_oid(pointer, index, &bytes, &count, nil) >= 0 else { return nil }
+    return String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
+  }
+
   /// SHA-256 over the DER form, in hexadecimal.
   public var fingerprint: String {
     var bytes = [UInt8](repeating: 0, count: 32)

@@ -12,6 +12,8 @@ public struct CertificateProblem: Sendable, Equatable {
     case authorityExpired
     /// It is for other names.
     case wrongName
+    /// Its extended key usage excludes TLS clients.
+    case wrongUsage
   }
 
   /// What is wrong.
@@ -57,6 +59,7 @@ extension CertificateProblem.Kind {
     case .authorityExpired: "replace the CA, beginning with `serai tls ca replace trust`"
     case .wrongName:
       "use an address and a region that it was made for; `serai tls cert info <file>` shows its names"
+    case .wrongUsage: "issue one whose extended key usage has both serverAuth and clientAuth"
     }
   }
 }

@@ -24,7 +24,7 @@ import Testing
   private static let start: Int = 1_800_000_000
 
   private func contents(
-    _ name: String, days: Int, by authority: CertificateAndKey
+    _ name: String, days: Int, by authority: CertificateAndKey, isClient: Bool = true
   ) throws -> TLSFiles.Contents {
     var configuration = AgentConfiguration()
     (configuration.region, configuration.server.enabled) = ("eu", true)
@@ -32,8 +32,16 @@ import Testing
     var subject = CertificateSubject(commonName: name, days: days, now: Self.start)
     subject.dnsNames = [name]
     return try TLSFiles.Contents(
-      configuration, certificate: try authority.issue(subject, isServer: true, isClient: true).certificate,
+      configuration, certificate: try authority.issue(subject, isServer: true, isClient: isClient).certificate,
       authority: authority.certificate)
+  }
+
+  @Test(arguments: [true, false]) func aCertificateMustAllowTLSClients(isClient: Bool) throws {
+    let authority = try CertificateAndKey.authority(CertificateSubject(commonName: "ca", days: 400, now: Self.start))
+    let files = try contents("server.eu.nomad", days: 100, by: authority, isClient: isClient)
+
+    let flaws = files.concerns(at: Self.start).filter { $0.status == .unfit }
+    #expect(flaws.map { $0.fix.contains("clientAuth") } == (isClient ? [] : [true]))
   }
 
   @Test func itWarnsDailyInTheLastMonthAndSaysWhatAReloadDid() throws {
