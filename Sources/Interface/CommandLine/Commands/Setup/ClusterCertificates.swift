@@ -23,6 +23,17 @@ struct ClusterAuthority {
     summary = try CertificateSummary.all(in: pair.certificate, object: object)[0]
   }
 
+  /// The CA of a file that the key belongs to; nil if there is none. GnuTLS would sign with any key, and nobody could
+  /// verify the result.
+  init?(among files: CertificateAndKey, object: String) throws {
+    // GnuTLS refuses credentials whose key is another certificate's.
+    let owner: CertificateSummary? = try CertificateSummary.all(in: files.certificate, object: object).first {
+      (try? TLSCredentials(authority: $0.pem, certificate: $0.pem, key: files.key)) != nil
+    }
+    guard let owner else { return nil }
+    try self.init(CertificateAndKey(certificate: owner.pem, key: files.key), object: object)
+  }
+
   /// A new one. Its name is its own: a peer chooses its certificate by the names of the CAs that are trusted.
   init(region: String, days: Int, now: Int) throws {
     let mark: String = String(try Randomness.bytes(4).reduce(UInt64(1)) { $0 << 8 | UInt64($1) }, radix: 16)

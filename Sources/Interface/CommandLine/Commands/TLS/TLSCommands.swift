@@ -91,11 +91,22 @@ let tlsCertCreate = Command(
   subject.dnsNames = [name, "localhost"] + invocation.parsed.all("additional-dnsname")
   subject.addresses = [[127, 0, 0, 1]]
   for text in invocation.parsed.all("additional-ipaddress") { subject.addresses.append(try address(text)) }
-  let authority = CertificateAndKey(
-    certificate: try read(authorityPath),
-    key: try read(invocation.parsed.value("key") ?? "\(domain)-agent-ca-key.pem"))
-  let made = try authority.issue(subject, isServer: kind != "cli", isClient: true)
+
+  let authorityKeyPath: String = invocation.parsed.value("key") ?? "\(domain)-agent-ca-key.pem"
+  let files = CertificateAndKey(certificate: try read(authorityPath), key: try read(authorityKeyPath))
+  try files.validate()
+  guard let authority = try ClusterAuthority(among: files, object: authorityPath) else {
+    throw CommandFailure("\(authorityKeyPath) is not the key of a CA in \(authorityPath): name the right one with -key")
+  }
+
+  let made = try authority.pair.issue(subject, isServer: kind != "cli", isClient: true)
   try write(made, certificatePath, keyPath, invocation, "\(kind.capitalizedASCII) certificate")
+
+  let expiry: CertificateExpiry = authority.summary.expiry
+  if expiry.notAfter < subject.now + subject.days * 86400 {
+    invocation.terminal.printError(
+      "Warning: the certificate works only as long as its CA, which \(expiry.text(at: subject.now)).")
+  }
   if let own, own != region {
     invocation.terminal.printError(
       "Warning: this CA was made for region \(own), whose agents need certificates for \(kind).\(own).\(domain).")
