@@ -351,6 +351,8 @@ struct APIError: Error, CustomStringConvertible {
     let advice: String? =
       switch status {
       case .unauthorized: "the token lacks permission for this: pass another with -token or NOMAD_TOKEN"
+      case .forbidden where text.hasPrefix("Permission denied: ACL token expired"):
+        "log in again, or pass another token with -token or NOMAD_TOKEN"
       // Other things are forbidden to everybody.
       case .forbidden where text.hasPrefix("Permission denied"):
         "the token lacks permission for this: pass another with -token or NOMAD_TOKEN"

@@ -113,7 +113,8 @@ struct RemoteSession: Sendable {
     if userLeft.value { return 0 }
     throw CommandFailure(
       socket.closeReason.map { "the session failed: \($0)" }
-        ?? "the session ended before the command finished: check that its node is still running")
+        ?? "the session ended before the command finished: check that its node is running and your token is still valid"
+    )
   }
 
   /// Hands standard input on until its end; true when the user asks to end the session.

@@ -307,6 +307,11 @@ import Testing
       forbidden.errors
         == "Unexpected response code: 403 (Permission denied): the token lacks permission for this: pass another with -token or NOMAD_TOKEN\n"
     )
+
+    let expiry = "Permission denied: ACL token expired at 2027-01-03T01:33:19Z"
+    let expired = try await FakeAgent.run(["job", "status"], ["GET /v1/jobs": [.init(expiry, status: .forbidden)]])
+    #expect(expired.outcome.errors.contains("log in again"))
+
     // What nobody may do, whatever the token.
     let everybody = try await FakeAgent.run(
       ["job", "status"], ["GET /v1/jobs": [.init("\"../x\" leads out", status: .forbidden)]]
