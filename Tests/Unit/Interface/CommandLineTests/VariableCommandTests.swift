@@ -142,6 +142,20 @@ import Testing
     #expect(blind.status == 0 && blind.errors.isEmpty, "\(blind)")
   }
 
+  @Test func aBinaryValueIsWarnedOf() async throws {
+    let folder = try TemporaryFolder()
+    let path = "\(folder.path)/keystore"
+    let command = ["var", "put", "app/db", "user=you", "a key=@\(path)"]
+
+    try Files.replace(path, with: [0xFE, 0xED], permissions: 0o600)
+    let (binary, _) = try await FakeAgent.run(command, answers)
+    #expect(binary.status == 0 && binary.errors.contains(#""a key" is not UTF-8 text"#), "\(binary)")
+
+    try Files.replace(path, with: Array("grün".utf8), permissions: 0o600)
+    let (text, _) = try await FakeAgent.run(command, answers)
+    #expect(text.status == 0 && text.errors.isEmpty, "\(text)")
+  }
+
   @Test func aMergeKeepsWhatWasWrittenMeanwhile() async throws {
     let newer = #"{"Items": {"user": "me", "late": "1"}, "ModifyIndex": 13}"#
     let (outcome, agent) = try await FakeAgent.run(

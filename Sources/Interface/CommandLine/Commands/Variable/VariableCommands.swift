@@ -108,7 +108,7 @@ let variablePut = Command(
   let path = variable.path
   let namespace = invocation.namespace(or: variable.namespace)
   for argument in rest {
-    for (key, value) in try items(in: argument) { variable.items[key] = value }
+    for (key, value) in try items(in: argument, invocation.terminal) { variable.items[key] = value }
   }
   guard !variable.items.isEmpty else { throw UsageError("give at least one key=value") }
   var query: [String: String] = [:]
@@ -145,7 +145,7 @@ let variablePut = Command(
 }
 
 /// What one argument of `var put` sets: `key=value`, or a file with a JSON object of texts.
-private func items(in argument: String) throws -> [(key: String, value: String)] {
+private func items(in argument: String, _ terminal: Terminal) throws -> [(key: String, value: String)] {
   func contents(_ word: String) throws -> [UInt8]? {
     word == "-" || word.hasPrefix("@") ? try LocalFile.read(word == "-" ? word : String(word.dropFirst())) : nil
   }
@@ -162,7 +162,15 @@ private func items(in argument: String) throws -> [(key: String, value: String)]
   }
   return try keyValues([argument], flag: "put").map { key, value in
     let literal: String = value.hasPrefix("\\@") ? String(value.dropFirst()) : value
-    return (key, try contents(value).map { String(decoding: $0, as: UTF8.self) } ?? literal)
+    guard let bytes = try contents(value) else { return (key, literal) }
+
+    // Items travel as JSON strings, which cannot hold other bytes.
+    if String(validating: bytes, as: UTF8.self) == nil {
+      terminal.printError(
+        "Warning: the value of \"\(key)\" is not UTF-8 text, so its other bytes are stored as U+FFFD. "
+          + "Store a binary file in base 64, and read it with the template function base64Decode")
+    }
+    return (key, String(decoding: bytes, as: UTF8.self))
   }
 }
 
