@@ -21,6 +21,7 @@ package final class VaultHook: EarlyTaskHook, TemplateSourceProvider {
   private let servers: ServerLink
   private let settings: TemplateSettings
   private var renewal: Task<Void, Never>?
+  private var leaseRenewal: Task<Void, Never>?
 
   package var templateSources: [any TemplateSource] { [VaultTemplateSource(session, settings: settings)] }
 
@@ -50,6 +51,7 @@ package final class VaultHook: EarlyTaskHook, TemplateSourceProvider {
     } else if state.login.lease.hasExpired, let login = try? await session.logIn() {
       // While Vault is away, the task restarts with what it had and the renewal goes on trying.
       session.adopt(login)
+      session.beginRoundForNewToken()
     }
     try await Self.writeToken(session, task, context)
     beginRenewal(session, task, context)
@@ -72,6 +74,9 @@ package final class VaultHook: EarlyTaskHook, TemplateSourceProvider {
   package func detach() {
     renewal?.cancel()
     renewal = nil
+
+    leaseRenewal?.cancel()
+    leaseRenewal = nil
   }
 
   private func open(_ task: HookTask, _ context: isolated any HookContext) -> VaultSession? {
@@ -117,6 +122,10 @@ package final class VaultHook: EarlyTaskHook, TemplateSourceProvider {
     detach()
     if session.block.allowTokenExpiration == true { return }
     renewal = Task { await VaultHook.keepRenewing(session, task, context) }
+
+    if task.spec.templates.contains(where: { $0.once == true }) {
+      leaseRenewal = Task { await session.keepRenewingLeases() }
+    }
   }
 
   private static func keepRenewing(_ session: VaultSession, _ task: HookTask, _ context: isolated any HookContext) async
@@ -129,8 +138,11 @@ package final class VaultHook: EarlyTaskHook, TemplateSourceProvider {
         do throws(HookFailure) { try await writeToken(session, task, context) } catch {
           context.note(.vault, error.event.displayMessage, of: task.name)
         }
+
+        let mode = session.block.changeMode ?? "restart"
+        if mode == "restart" { session.beginRoundForNewToken() }
         context.applyChange(
-          mode: session.block.changeMode ?? "restart", signal: session.block.changeSignal, to: task.name,
+          mode: mode, signal: session.block.changeSignal, to: task.name,
           reason: "Vault: new Vault token acquired")
       }
       // Bounds the rate, whatever Vault says of the new token.

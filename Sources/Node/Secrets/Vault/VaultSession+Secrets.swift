@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Lifecycle
 internal import Model
@@ -16,6 +17,39 @@ extension VaultSession {
 
   /// Makes the next renderings ask Vault for every secret. The leases of the earlier ones run out.
   func beginRound() { change { ($0.round, $0.secrets) = ($0.round &+ 1, [:]) } }
+
+  /// Makes the next renderings wait for the leases of a new token. Otherwise they would use the last answers of the
+  /// running templates, whose leases end with the previous token. Secrets without a lease are kept.
+  func beginRoundForNewToken() { change { $0.round &+= 1 } }
+
+  /// Renews the leases that the task has now, until each ends or is replaced.
+  ///
+  /// A lease is normally renewed by the query of its template. A template with `once` is not rendered again after a
+  /// restart of the task or the agent, so no query follows its secrets.
+  func keepRenewingLeases() async {
+    await withTaskGroup(of: Void.self) { group in
+      for (key, grant) in state.secrets where grant.isRenewable {
+        group.addTask { await self.keepRenewing(grant, storedAs: key) }
+      }
+    }
+  }
+
+  private func keepRenewing(_ first: VaultGrant, storedAs key: String) async {
+    var grant = first
+    var backoff = Backoff(limit: .seconds(30))
+
+    while await sleep(for: grant.lease.untilDue), state.secrets[key]?.response == first.response {
+      do throws(VaultError) {
+        guard let renewed = try await renew(grant) else { return }
+        grant = renewed
+        change { if $0.secrets[key]?.response == first.response { $0.secrets[key] = renewed } }
+        backoff.reset()
+      } catch {
+        // The attempts end when the lease expires.
+        await backoff.wait(atLeast: error.retryAfter)
+      }
+    }
+  }
 
   /// The current value of a secret: the previous one if that is still good or can be renewed, and otherwise a new one.
   /// - Parameter waits: whether to sleep until the previous one is due.

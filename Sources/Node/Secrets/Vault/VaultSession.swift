@@ -25,7 +25,7 @@ final class VaultSession: Sendable {
     var namespace: String = ""
     /// Of `previousToken`.
     var previousAccessor: String = ""
-    /// Counts the restarts that read all secrets anew. `secrets` are those of this round.
+    /// Counts the restarts that ask for their secrets anew. `secrets` are those of this round.
     var round: Int = 0
 
     var token: String { login.response?.token ?? "" }
