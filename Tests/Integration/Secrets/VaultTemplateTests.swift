@@ -1,4 +1,5 @@
 import Codec
+import HTTP
 import Linux
 import Testing
 
@@ -74,6 +75,66 @@ struct VaultTemplateTests {
       let role = try await RunningTask("role", on: agent)
       _ = try await role.change(of: "cat /secrets/id", from: try await role.output("cat /secrets/id"))
       for name in ["anew", "kept", "role"] { try await agent.stop(name) }
+    }
+  }
+
+  /// A child token is a leased secret: it is renewable, and Vault revokes it with the task's token.
+  private static func childToken(lasting ttl: String) -> String {
+    #"{{ (secret "auth/token/create" "ttl=\#(ttl)").Auth.ClientToken }}"#
+  }
+
+  @Test func aRestartForANewTokenHasThatTokensLeases() async throws {
+    try await Scratch.with { scratch in
+      let vault = try await RealVault(scratch, settings: Self.settings)
+      let agent = vault.agent
+      try await vault.role("short", ["token_period": "20s"])
+
+      let blocks = "vault { role = \"short\" }\n" + secretTemplate("lease", Self.childToken(lasting: "1h"))
+      let script = "cat /secrets/lease > /local/at-start; exec sleep 600"
+      try await agent.submit("app", shellJob("app", script: script, task: blocks))
+      let task = try await RunningTask("app", on: agent)
+      let first = try await task.change(of: "cat /local/at-start", from: "")
+
+      let token = try await task.output("cat /secrets/vault_token")
+      try await vault.write("auth/token/revoke", ["token": .string(token)])
+
+      // The template's change_mode is noop, so only the restart for the token can deliver the new lease.
+      let second = try await task.change(of: "cat /local/at-start", from: first)
+      #expect(try await vault.isValid(second.filter { !$0.isWhitespace }))
+      try await agent.stop("app")
+    }
+  }
+
+  @Test func aLeaseThatIsRenderedOnceIsRenewedByTheNextAgent() async throws {
+    try await Scratch.with { scratch in
+      let vault = try await RealVault(scratch, settings: Self.settings)
+      let agent = vault.agent
+      try await vault.role("all", ["token_period": "1h"])
+
+      let blocks = """
+        vault { role = "all" }
+        template {
+          destination = "secrets/lease"
+          once        = true
+          data        = <<-EOT
+            \(Self.childToken(lasting: "40s"))
+          EOT
+        }
+        """
+      try await agent.submit("app", shellJob("app", script: "exec sleep 600", task: blocks))
+      let task = try await RunningTask("app", on: agent)
+      let lease = try await task.output("cat /secrets/lease").filter { !$0.isWhitespace }
+
+      func expiry() async throws -> String? {
+        try await vault.request(.get, "auth/token/lookup-self", token: lease).json["data"]?["expire_time"]?.stringValue
+      }
+      try await agent.restart()
+      let before = try #require(try await expiry())
+
+      _ = try await eventually("the lease is renewed", every: .milliseconds(500)) {
+        try await expiry().flatMap { $0 == before ? nil : $0 }
+      }
+      try await agent.stop("app")
     }
   }
 }
