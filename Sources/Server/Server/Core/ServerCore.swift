@@ -232,18 +232,12 @@ actor ServerCore {
   /// The end of a turn whose rest can wait for the one that the disk brings; or for the time that the last one named.
   private func untilWritten() -> CoreExecutor.Turn { CoreExecutor.Turn(next: nil) }
 
-  private static let longestRunOfDuties: Int64 = 5_000_000
-  /// A caller's write is neither begun nor acknowledged while duties run. This is enough for its own evaluation to share the write.
-  private static let longestRunOfDutiesBesideWrites: Int64 = 1_000_000
-
   /// Does what the duties ask for. False when it broke off: long work is cut into turns, so that heartbeats and reads in
   /// between are not kept waiting.
   func work() -> Bool {
     let began = Clock.monotonicNanoseconds
-    let longest = proposals.isEmpty ? Self.longestRunOfDuties : Self.longestRunOfDutiesBesideWrites
-
     while replica.work(at: instant(), heardUntil: heardUntil) {
-      if Clock.monotonicNanoseconds - began > longest { return false }
+      if Clock.monotonicNanoseconds - began > 5_000_000 { return false }
     }
     return true
   }
