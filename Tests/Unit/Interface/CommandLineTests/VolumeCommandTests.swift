@@ -13,12 +13,12 @@ import Testing
     #expect(try await FakeAgent.run([kind, "status", "fast"], answers).outcome.status == 1)
   }
 
-  @Test(arguments: ["delete", "deregister"]) func aVolumeThatOnlyBeginsAlikeStays(_ action: String) async throws {
+  @Test func aVolumeThatOnlyBeginsAlikeStays() async throws {
     let answers: [String: [FakeAgent.Answer]] = ["GET /v1/volumes": [#"[{"ID": "db-backup"}]"#]]
-    let (outcome, agent) = try await FakeAgent.run(["volume", action, "db"], answers)
+    let (outcome, agent) = try await FakeAgent.run(["volume", "delete", "db"], answers)
 
     #expect(outcome.status == 1)
-    #expect(outcome.errors.contains("to \(action) \"db-backup\", give its whole id"))
+    #expect(outcome.errors.contains("to delete \"db-backup\", give its whole id"))
     #expect(!agent.asked.contains { $0.hasPrefix("DELETE") })
   }
 }

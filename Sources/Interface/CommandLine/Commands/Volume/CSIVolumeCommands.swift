@@ -18,22 +18,22 @@ func putCSIVolume(_ file: VolumeFile, isCreation: Bool, _ invocation: Invocation
   }
 }
 
-/// The volume that a command is to remove. A script, or a command that is repeated, may name a volume that is gone, and
+/// The volume whose data a command is to delete. A script, or a command that is repeated, may name a volume that is gone, and
 /// mean none of those that begin like it.
-private func csiVolume(to action: String, _ invocation: Invocation) throws -> CSIVolumeListStub {
+private func csiVolumeToDelete(_ invocation: Invocation) throws -> CSIVolumeListStub {
   let given = try invocation.onlyArgument()
   let volume = try invocation.client.csiVolume(prefix: given)
   if volume.id == given { return volume }
 
-  let question = "Are you sure you want to \(action) volume \"\(volume.id)\"? [y/N] "
+  let question = "Are you sure you want to delete volume \"\(volume.id)\"? [y/N] "
   guard invocation.terminal.isInteractive, confirm(question, invocation.terminal) else {
-    throw CommandFailure("No volume \"\(given)\" found; to \(action) \"\(volume.id)\", give its whole id")
+    throw CommandFailure("No volume \"\(given)\" found; to delete \"\(volume.id)\", give its whole id")
   }
   return volume
 }
 
 func deleteCSIVolume(_ invocation: Invocation) throws {
-  let volume = try csiVolume(to: "delete", invocation)
+  let volume = try csiVolumeToDelete(invocation)
   _ = try invocation.withSecrets(.delete, csiPath(volume.id) + "/delete", ["namespace": volume.namespace])
   invocation.terminal.print("Successfully deleted volume \"\(volume.id)\"!")
 }
@@ -42,7 +42,7 @@ let volumeDeregister = Command(
   path: ["volume", "deregister"], arguments: "<volume>", summary: "Forget an unused CSI volume and keep its data",
   flags: [.bool("force", "Drop the claims of allocations that have ended, without detaching the volume.")]
 ) { invocation in
-  let volume = try csiVolume(to: "deregister", invocation)
+  let volume = try invocation.client.csiVolume(prefix: invocation.onlyArgument())
   _ = try invocation.withSecrets(
     .delete, csiPath(volume.id), ["namespace": volume.namespace, "force": "\(invocation.has("force"))"])
   invocation.terminal.print("Successfully deregistered volume \"\(volume.id)\"!")
