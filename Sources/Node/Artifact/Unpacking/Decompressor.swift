@@ -21,7 +21,10 @@ package enum Decompressor {
   }
 
   /// The decompressed form of a source, or the same bytes if they are not compressed.
-  package static func decompressing(_ source: @escaping ArchiveStream.Source) throws -> ArchiveStream.Source {
+  /// - Parameter hasDigest: the caller verifies a digest of the result, which makes gzip's CRC redundant.
+  package static func decompressing(hasDigest: Bool = false, _ source: @escaping ArchiveStream.Source) throws
+    -> ArchiveStream.Source
+  {
     var head: [UInt8] = []
     while head.count < headBytes {
       let chunk = try source()
@@ -32,7 +35,7 @@ package enum Decompressor {
     var pending: [UInt8]? = head
     let whole: ArchiveStream.Source = { try pending.take() ?? source() }
     guard let filter = filter(for: head) else { return whole }
-    if filter == ARCHIVE_FILTER_GZIP { return try Gunzip(whole).next }
+    if filter == ARCHIVE_FILTER_GZIP { return try Gunzip(whole, verifiesCRC: !hasDigest).next }
 
     let stream = try ArchiveStream(memoryLimit: ArchiveStream.decompressionMemory, whole)
     // Naming the filter turns off detection, which would also undo compression within compression, without bound.

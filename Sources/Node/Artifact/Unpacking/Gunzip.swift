@@ -10,13 +10,14 @@ final class Gunzip {
   private var input: ArraySlice<UInt8> = []
   private var isAtEnd: Bool = false
 
-  init(_ source: @escaping ArchiveStream.Source) throws(ArtifactError) {
+  init(_ source: @escaping ArchiveStream.Source, verifiesCRC: Bool) throws(ArtifactError) {
     self.source = source
     stream.initialize(to: z_stream())
 
     guard serai_gunzip_begin(stream) == Z_OK else {
       throw ArtifactError(.system, "there is no memory to read gzip data")
     }
+    inflateValidate(stream, verifiesCRC ? 1 : 0)
   }
 
   deinit {

@@ -60,7 +60,7 @@ struct LayerPipeline: Sendable {
   private func decode() throws {
     let input = try HashedStream(blob.digest, compressed)
     do {
-      let next = try Decompressor.decompressing(input.next)
+      let next = try Decompressor.decompressing(hasDigest: true, input.next)
       var total: Int64 = 0
       while case let chunk = try next(), !chunk.isEmpty {
         total += Int64(chunk.count)

@@ -130,11 +130,12 @@ import Testing
     }
   }
 
-  @Test(arguments: [1, 7, 1 << 20]) func gzipMembersMayEndAnywhereInAChunk(chunkBytes: Int) async throws {
+  @Test(arguments: [1, 7, 1 << 20], [false, true])
+  func gzipMembersMayEndAnywhereInAChunk(chunkBytes: Int, hasDigest: Bool) async throws {
     try await Scratch.with([:]) { scratch in
       try await scratch.shell("seq 60000 >text; (gzip <text; gzip </dev/null; gzip <text; echo padding) >a.gz")
       var rest = try Files.read(scratch.folder + "/a.gz")[...]
-      let source = try Decompressor.decompressing {
+      let source = try Decompressor.decompressing(hasDigest: hasDigest) {
         defer { rest = rest.dropFirst(chunkBytes) }
         return Array(rest.prefix(chunkBytes))
       }
