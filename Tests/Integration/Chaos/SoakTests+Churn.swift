@@ -78,10 +78,10 @@ private struct Churn {
     try await runJobs(name)
     if number == 0 { #expect(try await counts().count { $0.key.hasPrefix("mentions") && $0.value > 0 } == 2) }
 
-    let purges = number % 2 == 0
-    try await removeJobs(in: name, purging: purges)
+    try await removeJobs(in: name, purging: number % 2 == 0)
     try await deleteCSIVolume(name)
-    try await removeJobs(in: "default", purging: purges)
+    // This namespace stays, so only a purge removes the plugin's run records.
+    try await removeJobs(in: "default", purging: true)
     try await remove(node)
     for path in paths.reversed() { try await ask(.delete, "\(path)?namespace=\(name)") }
   }
