@@ -4,22 +4,29 @@ import State
 
 /// Allocations that were heard of again beside those that have stood in for them.
 extension GroupReconciler {
-  /// Rule 3: a failed or paused rollout takes no further serving instance. So its copy gives way, if it is down, to an original
-  /// of an older version that is back and serves.
+  /// Rule 1: an original that is back and serves is not stopped for a copy that has yet to work, whatever its version and the
+  /// `reconcile` strategy. Nor is it for a copy that a failed or paused rollout has placed, and that is down (rule 3).
   func keepServingOriginals(_ kept: inout [Kept], into decision: inout GroupDecision) {
-    guard isHalted, let state = state?.value else { return }
+    guard !isBatch, let state = state?.value else { return }
 
-    let down = kept.filter { isCurrent($0.allocation.value) && $0.allocation.value.isDown(state) }
-    for copy in down {
-      let hasServingOriginal = kept.contains { other in
-        guard other.index == copy.index, case .live = other.kind, !isCurrent(other.allocation.value) else {
-          return false
-        }
+    func givesWay(_ copy: Kept, to original: StoredAllocation) -> Bool {
+      let allocation = copy.allocation.value
+      if isHalted, isCurrent(allocation), !isCurrent(original), allocation.isDown(state) { return true }
+
+      guard case .live = copy.kind, isOlder(original, allocation) else { return false }
+      return allocation.deploymentStatus?.healthy != true && !allocation.mayServe(state)
+    }
+
+    let copies = Dictionary(grouping: kept, by: \.index)
+    for copy in kept where copies[copy.index, default: []].count > 1 {
+      let hasServingOriginal = copies[copy.index, default: []].contains { other in
+        guard case .live = other.kind, givesWay(copy, to: other.allocation.value) else { return false }
         return Availability(of: other.allocation.value, ignoresChecks: false, state).serves
       }
       guard hasServingOriginal else { continue }
 
       giveUp(copy.allocation, into: &decision)
+      decision.updates.reconnect += 1
       kept.removeAll { $0.allocation === copy.allocation }
     }
   }

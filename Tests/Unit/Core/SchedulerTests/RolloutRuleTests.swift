@@ -280,6 +280,28 @@ import Testing
     #expect(web.releases == [serves ? "b" : "a"] && web.isLive(original) == !serves)
   }
 
+  @Test(arguments: [true, false], ["a", "b"])
+  func aServingOriginalIsNotStoppedForACopyThatHasYetToWork(copyServes: Bool, release: String) throws {
+    func job(_ release: String) -> Job {
+      ServingCluster.job(release, count: 1) {
+        $0.taskGroups[0].disconnect = DisconnectStrategy()
+        $0.taskGroups[0].disconnect?.lostAfter = .minutes(10)
+        $0.taskGroups[0].disconnect?.reconcile = "keep_replacement"
+      }
+    }
+    var web = try ServingCluster(job("a"))
+    let original = web.live[0]
+    try web.cluster.setStatus(original.nodeID, .disconnected)
+    try web.run(job(release))
+    let copy = try #require(web.live.first { $0.id != original.id })
+    if copyServes { try web.report(copy) }
+
+    try web.cluster.setStatus(original.nodeID, .ready)
+    try web.report(original, healthy: true)
+    try web.evaluate()
+    #expect(web.live.map(\.id) == [copyServes ? copy.id : original.id])
+  }
+
   @Test func aRenamedGroupGetsAWarning() throws {
     let web = try ServingCluster(ServingCluster.job("a"))
     let renamed = ServingCluster.job("a") { $0.taskGroups[0].name = "front" }
