@@ -18,6 +18,28 @@ extension ClusterHistory {
     excuses(.snapshotRestored, if: !steps([.restoreSnapshot], from: start, to: end).isEmpty)
   }
 
+  /// Whether a restore may explain what has happened between an allocation and its successor. It does not once the servers
+  /// have heard from the allocation's node again, and had it running as the only copy of its instance.
+  func wasUpsetByRestore(_ old: AllocationLife, before new: AllocationLife, by time: Milliseconds) -> Bool {
+    guard let restore = steps([.restoreSnapshot], from: old.placedAfter, to: time).map(\.until).max() else {
+      return false
+    }
+
+    let first = old.first
+    let wasConfirmed = views.contains { view in
+      guard view.time > restore, view.time <= min(new === old ? time : new.placedAfter, time) else { return false }
+
+      let heard = horizon(at: view.time)
+      let copies = view.job(old.job.id)?.allocations(of: first.group).filter {
+        !$0.hasEnded && $0.index == first.index && ($0.node == first.node || !shape(of: old.job).isOnEveryNode)
+      }
+      return heard > restore && copies?.map(\.id) == [first.id] && copies?.first?.isLive == true
+        && runs(of: first.id).contains { $0.start.time < heard && $0.endedAt > view.time }
+        && !wasCutOff(first.node, from: heard, to: view.time)
+    }
+    return excuses(.snapshotRestored, if: !wasConfirmed)
+  }
+
   /// Whether the wall clock of the servers, or of this node, was wrong.
   func wasClockWrong(on node: Int, from start: Milliseconds, to end: Milliseconds) -> Bool {
     excuses(.wrongClock, if: steps([.stepClock], from: start, to: end).contains { $0.node == nil || $0.node == node })
@@ -59,6 +81,27 @@ extension ClusterHistory {
 
   func drains(of allocation: AllocationLife, by time: Milliseconds) -> [Step] {
     steps([.drain], from: allocation.placedAfter, to: time).filter { $0.node == allocation.first.node }
+  }
+
+  /// Whether a drain may have asked for this stop: no cancellation has reached the node before.
+  func wasDrained(_ allocation: AllocationLife, at time: Milliseconds) -> Bool {
+    let recent = horizon(at: min(allocation.stoppedAt, time))
+
+    return drains(of: allocation, by: time).contains { drain in
+      !steps([.makeEligible], from: drain.until, to: recent).contains { cancel in
+        cancel.node == drain.node && cancel.time > drain.until
+          && !wasCutOff(allocation.first.node, from: cancel.time, to: time) && !wasRestored(from: cancel.time, to: time)
+      }
+    }
+  }
+
+  /// When a run was told to stop, or was killed without a signal on a node that kept its power. Nil if neither happened.
+  func stopTime(of run: Run) -> Milliseconds? {
+    guard run.signalledAt == nil, run.outcome == .killed else { return run.signalledAt }
+
+    let time = run.endedAt
+    let lostPower = steps([.cutPower, .retire, .shutDown], from: time, to: time + cluster.latency)
+    return lostPower.contains { $0.node == run.start.node } ? nil : time
   }
 
   /// Whether the job of an allocation was given one of these commands while the allocation existed.
@@ -110,10 +153,12 @@ extension ClusterHistory {
   private func isPastDrainDeadline(_ allocation: AllocationLife, at time: Milliseconds) -> Bool {
     drains(of: allocation, by: time).contains { drain in
       let deadline = drain.time + drain.amount
-      let isCancelled = steps([.makeEligible], from: drain.time, to: deadline - cluster.latency).contains { cancel in
+      let cancel = steps([.makeEligible], from: drain.time, to: deadline - cluster.latency).first { cancel in
         cancel.node == drain.node && cancel.time > drain.until && !wasRestored(from: cancel.time, to: time)
       }
-      return deadline <= time && !isCancelled || wasClockWrong(on: allocation.first.node, from: drain.time, to: time)
+
+      let end = min(cancel.map { $0.until + cluster.latency } ?? time, time)
+      return deadline <= time && cancel == nil || wasClockWrong(on: allocation.first.node, from: drain.time, to: end)
     }
   }
 }

@@ -99,7 +99,7 @@ extension ClusterHistory {
   private func hadToEnd(_ work: AllocationLife, at time: Milliseconds) -> Bool {
     let shape = shape(revision: work.first.revision)
     return excuses(.timeLimit, if: time - work.placedAfter >= shape.workingTime ?? Run.never)
-      || excuses(.checkpoint, if: shape.checkpoints && !drains(of: work, by: time).isEmpty)
+      || excuses(.checkpoint, if: shape.checkpoints && wasDrained(work, at: time))
       || wasForcedToStop(work, at: time)
   }
 
@@ -118,17 +118,21 @@ extension ClusterHistory {
   private var killedWork: [Violation] {
     runs.compactMap { run in
       let shape: JobShape = shape(of: run)
-      guard shape.isBatch, let time = run.signalledAt, let allocation = allocation(of: run) else { return nil }
+      guard shape.isBatch, let time = stopTime(of: run), let allocation = allocation(of: run) else { return nil }
 
       let siblings: [AllocationLife] = allocations.filter { $0.job.id == allocation.job.id && $0 !== allocation }
       let hasTwin: Bool = siblings.contains { sibling in
-        let isSameInstance: Bool = sibling.first.group == run.start.group && sibling.first.index == run.start.index
+        let isSameInstance: Bool =
+          sibling.first.group == run.start.group && sibling.first.index == run.start.index
+          && (!shape.isOnEveryNode || sibling.first.node == run.start.node)
         let isRival: Bool = isSameInstance || shape.separates(sibling.first, from: run.start.group, on: run.start.node)
-        return isRival && sibling.wasEver { $0.clientStatus == "unknown" || $0.hasSucceeded && isSameInstance }
+        let since = sibling.firstTime { $0.clientStatus == "unknown" || $0.hasSucceeded && isSameInstance }
+        return isRival && since ?? Run.never <= nextView(after: time)
       }
 
-      let isOutdated: Bool =
-        allocation.first.version != allocation.job.version || wasCommanded([.submit], allocation, by: time)
+      let isOutdated: Bool = views(from: min(allocation.stoppedAt, time), to: time).contains { view in
+        view.job(allocation.job.id).map { $0.version != allocation.last.version } ?? false
+      }
 
       if hadToEnd(allocation, at: time) || excuses(.newVersion, if: isOutdated) || excuses(.secondCopy, if: hasTwin) {
         return nil

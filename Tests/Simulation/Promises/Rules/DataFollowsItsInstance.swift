@@ -2,8 +2,8 @@
 extension ClusterHistory {
   var data: [Violation] {
     runsByInstance.flatMap { all in
-      // A canary has a disk of its own.
-      let runs: [Run] = all.filter { !excuses(.canary, if: allocation(of: $0)?.wasEver(\.isCanary) != false) }
+      // A canary has a disk of its own, which becomes the instance's if it is promoted.
+      let runs: [Run] = all.filter { !excuses(.canary, if: allocation(of: $0)?.last.isCanary != false) }
       return runs.enumerated().compactMap { position, run -> Violation? in
         guard shape(of: run).disk != .ephemeral, let writer = runs[..<position].last(where: { $0.lastToken != nil }),
           run.start.token != writer.lastToken, mustInherit(run, from: writer, among: all)
@@ -88,20 +88,24 @@ extension ClusterHistory {
       return !((isReset || wasCommanded([.purge], old, by: time)) && wasRestored(from: writer.start.time, to: time))
     }
 
+    if excuses(.canary, if: new.first.isCanary) { return false }
+
     // Of two copies that ran side by side, either may be the one that stays.
     let isForked: Bool = all.contains { other in
       guard let copy = allocation(of: other), copy !== old, other.start.time < time else { return false }
+      if old.first.isCanary, copy.placedBy < old.placedBy, copy.stoppedAt < old.stoppedAt { return false }
+
       let ranBeside: Bool = other.endedAt > old.placedBy
       let wasPreferred: Bool = ranBeside && copy.stoppedAt > old.stoppedAt
       return other.endedAt > writer.start.time || wasPreferred
     }
     // A rebooted node restarts a system job's tasks before it hears that they were stopped.
-    let lastWanted: Milliseconds = min(old.stoppedAt, writer.start.time)
+    let lastWanted: Milliseconds = max(min(old.stoppedAt, writer.start.time), old.placedBy)
     let wasRemoved: Bool = views(from: lastWanted, to: time).contains {
       $0.job(old.job.id).map { $0.isStopped || $0.count(of: run.start.group) <= run.start.index } ?? true
     }
     if excuses(.secondCopy, if: isForked || new.placedBy < old.placedBy) || excuses(.scaledAway, if: wasRemoved)
-      || wasRestored(from: old.placedAfter, to: time)
+      || wasUpsetByRestore(old, before: new, by: time)
     {
       return false
     }

@@ -33,14 +33,16 @@ extension ClusterHistory {
       return excuses(.betweenViews, if: true)
     }
     let time: Milliseconds = again.start.time
-    if wasRestored(from: old.placedAfter, to: time) { return true }
+    if wasUpsetByRestore(old, before: new, by: time) { return true }
 
     if old === new {
+      let known: Milliseconds = old.firstTime(\.hasSucceeded) ?? Run.never
       let lostExitStatus: Bool = steps([.cutPower, .retire, .shutDown], from: done.endedAt, to: time).contains {
-        $0.node == done.start.node
+        $0.node == done.start.node && $0.time < known
       }
+      let restarts: [Step] = steps([.restartAllocation], from: done.start.time - cluster.latency, to: time)
       return excuses(.resultLost, if: lostExitStatus && shape(of: done).restarts > 0)
-        || excuses(.restartRequested, if: wasTarget(old, of: [.restartAllocation], by: time))
+        || excuses(.restartRequested, if: restarts.contains { $0.allocation == old.first.id })
     }
 
     // A new version is new work, and a gang starts again as a whole until it is complete.
@@ -50,7 +52,10 @@ extension ClusterHistory {
       let wasComplete: Bool = views(from: done.endedAt, to: new.placedAfter).dropLast().contains {
         $0.job(old.job.id).map { $0.health == "complete" && $0.isSameVersion(as: new.job) } ?? false
       }
-      return excuses(.gangBroken, if: !wasComplete)
+      let hasLostMember: Bool = attempt(of: old).contains { member in
+        member.firstTime(\.hasSucceeded) ?? Run.never > new.placedAfter || member.stoppedAt <= new.placedAfter
+      }
+      return excuses(.gangBroken, if: hasLostMember && !wasComplete)
     }
     if let known = old.firstTime(\.hasSucceeded), known <= new.placedAfter { return false }
 

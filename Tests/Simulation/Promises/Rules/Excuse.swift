@@ -18,5 +18,5 @@ package enum Excuse: String, CaseIterable, Sendable {
   case deploymentHeld, valueFailed, budgetUsedUp, brokenProgram, workConcluded
 
   // Limits of the checker.
-  case backlog, betweenViews, mixedVersions, sysbatchWaits
+  case backlog, betweenViews, momentary, mixedVersions, sysbatchWaits
 }

@@ -5,12 +5,17 @@ extension ClusterHistory {
   /// Work neither starts nor stays on a GPU with a fatal error, once its agent has had the time to tell the servers.
   private func useOfDeadDevice(_ run: Run) -> Violation? {
     for fault in deviceFaults(of: run, by: run.endedAt) {
-      let deadline: Milliseconds = max(fault.time + cluster.heartbeat, run.start.time)
-      guard deadline < min(fault.until, run.signalledAt ?? run.endedAt),
-        !excuses(.notYetHeard, if: wasCutOff(run.start.node, from: fault.time, to: deadline))
-      else { continue }
+      let end: Milliseconds = min(fault.until, run.signalledAt ?? run.endedAt, views.last?.time ?? 0)
+      var start: Milliseconds = fault.time
+      var deadline: Milliseconds = max(start + cluster.heartbeat, run.start.time)
 
-      return Violation(.deadDeviceUsed, at: deadline, "\(run) works on a GPU that has failed")
+      while deadline < end {
+        guard excuses(.notYetHeard, if: wasCutOff(run.start.node, from: start, to: deadline)) else {
+          return Violation(.deadDeviceUsed, at: deadline, "\(run) works on a GPU that has failed")
+        }
+        start = deadline
+        deadline += cluster.heartbeat
+      }
     }
     return nil
   }
@@ -26,7 +31,8 @@ extension ClusterHistory {
 
       let silences: [Step] = steps(Self.nodeFaults, from: view.time + cluster.latency, to: start)
       let overstated: GroupView? = job.groups.first { group in
-        let claimed: Int = job.health == "healthy" && kind == .service ? max(group.count, group.passing) : group.passing
+        let wanted: Int = kind == .service ? group.count : job.live(of: group.number).count
+        let claimed: Int = job.health == "healthy" ? max(wanted, group.passing) : group.passing
         let serving: Int = job.allocations(of: group.number).count { allocation in
           let heard: Milliseconds = lastReport(of: allocation.node, since: start, by: view.time)
           return !silences.contains { $0.node == allocation.node }

@@ -8,7 +8,7 @@ extension ClusterHistory {
       Violation(.unsettled, at: view.time, "node \($0.number) is \($0.isDraining ? "still draining" : $0.status)")
     }
     let jobs: [Violation] = view.jobs.compactMap { JobGoal(history: self, view: view, job: $0).violation }
-    return nodes + unknownRuns(in: view) + jobs
+    return nodes + view.nodes.compactMap { leftovers(ofDrained: $0, in: view) } + unknownRuns(in: view) + jobs
   }
 
   /// A reason that has gone proves nothing: the services and system jobs whose advice was followed must reach their goals.
@@ -26,6 +26,20 @@ extension ClusterHistory {
     // Its jobs have asked to wait for it, for longer than any history.
     if isOff, excuses(.awaitsNode, if: node.status == "disconnected") { return true }
     return node.status == (isOff ? "down" : "ready") && !node.isDraining
+  }
+
+  /// A drain that has ended by itself leaves nothing on its node.
+  private func leftovers(ofDrained node: NodeView, in view: ClusterView) -> Violation? {
+    guard node.isReady, !node.isEligible, !node.isDraining,
+      let left = view.jobs.lazy.flatMap(\.live).first(where: { $0.node == node.number }),
+      let drain = steps([.drain, .makeEligible], from: 0, to: view.time).last(where: { $0.node == node.number }),
+      drain.action == .drain,
+      views(from: drain.time, to: view.time).contains(where: { $0.node(node.number)?.isDraining == true }),
+      !excuses(.nodeLost, if: wasLost(node.number, from: drain.time, to: view.time)),
+      !wasRestored(from: drain.time, to: view.time)
+    else { return nil }
+
+    return Violation(.unsettled, at: view.time, "node \(node.number) is drained, but runs \(left.id.prefix(8))")
   }
 
   private func unknownRuns(in view: ClusterView) -> [Violation] {
@@ -144,6 +158,9 @@ private struct JobGoal {
   }
 
   private var batchWork: Violation? {
+    let isAllDone: Bool =
+      shape.kind == .batch && !shape.isGang && groups.allSatisfy { done(of: $0) >= job.count(of: $0) }
+    if job.isDead, job.health == "failed", isAllDone { return broken(.falseStatus, "has done its work") }
     if job.isDead { return job.health == "complete" ? nil : groups.compactMap(abandonedWork).first ?? unexplained }
 
     // There is always a launch of a periodic job, and a broken program is rescheduled without end.
@@ -155,10 +172,7 @@ private struct JobGoal {
         ? nil : broken(.unsettled, "still runs")
     }
 
-    if groups.allSatisfy({ done(of: $0) >= job.count(of: $0) }), shape.kind == .batch, !shape.isGang, job.reason.isEmpty
-    {
-      return broken(.unsettled, "has done its work, but does not end")
-    }
+    if isAllDone, job.reason.isEmpty { return broken(.unsettled, "has done its work, but does not end") }
 
     let prerequisite: JobView? = view.job(shape.prerequisite)
     let awaitsDependency: Bool = !shape.prerequisite.isEmpty && prerequisite?.health != "complete"
@@ -224,7 +238,10 @@ private struct JobGoal {
 
   /// A batch job gives an instance up only for a reason that it has accepted.
   private func abandonedWork(of group: Int) -> Violation? {
-    guard shape.kind == .batch, shape.reschedule != .never, shape.prerequisite.isEmpty else { return nil }
+    let hasBegun: Bool = groups.contains { !current(of: $0).isEmpty }
+    guard shape.kind == .batch, !excuses(.awaitsOtherJob, if: !shape.prerequisite.isEmpty && !hasBegun) else {
+      return nil
+    }
 
     // A gang ends as a whole.
     if shape.isGang, groups.flatMap(current).contains(where: wasCutShort) { return nil }
@@ -235,22 +252,30 @@ private struct JobGoal {
       ? nil : broken(.unsettled, "has ended with \(missing) of group \(group) not done")
   }
 
-  /// Whether a time limit, a drain or its last checkpoint may have ended an instance for good.
+  /// Whether its last attempt, a time limit, a drain or its last checkpoint may have ended an instance for good.
   private func wasCutShort(_ allocation: AllocationView) -> Bool {
+    if excuses(.rescheduleDelay, if: shape.reschedule == .never && allocation.clientStatus == "failed") { return true }
     guard let life = history.allocation(allocation.id), !mayResume(allocation) else { return false }
+
+    let end: Milliseconds = life.firstTime(\.hasEnded) ?? view.time
+    let isOutOfTime: Bool = end - life.placedAfter >= shape.workingTime ?? Run.never
     let isEvicted: Bool = shape.checkpoints && allocation.desiredStatus == "evict"
     return excuses(
-      .workConcluded, if: shape.timeLimit > 0 || isEvicted || !history.drains(of: life, by: view.time).isEmpty)
+      .workConcluded, if: isOutOfTime || isEvicted || !history.drains(of: life, by: view.time).isEmpty)
   }
 
-  private func awaitsReschedule(_ group: Int) -> Bool {
-    let hasFailed: Bool = job.allocations(of: group).contains { failed in
+  /// The failed allocations that have no successor yet.
+  private func failures(of group: Int) -> [AllocationView] {
+    job.allocations(of: group).filter { failed in
       failed.clientStatus == "failed"
         && !job.live(of: group).contains {
           $0.index == failed.index && $0.createIndex > failed.createIndex && !$0.isCanary
         }
     }
-    guard hasFailed else { return false }
+  }
+
+  private func awaitsReschedule(_ group: Int) -> Bool {
+    guard !failures(of: group).isEmpty else { return false }
     return excuses(.rescheduleDelay, if: shape.reschedule != .soon) || excuses(.brokenProgram, if: isFlawed(group))
   }
 
@@ -390,12 +415,18 @@ private struct JobGoal {
     if let index = unrestoredInstance(of: group) {
       return broken(.instanceNotRestored, "never restores index \(index)")
     }
-    if isHeld(group) || awaitsReschedule(group) { return unexplained }
+    if isHeld(group) { return unexplained }
+
+    // A delay excuses its own index, and the update that waits for it.
+    let stranded: [AllocationView] = stranded(of: group)
+    if awaitsReschedule(group) {
+      let explained = Set((regular + stranded + failures(of: group)).map(\.index))
+      return explained.count < job.count(of: group) ? placement(of: group) : unexplained
+    }
 
     if regular.count > job.count(of: group), outdated.isEmpty {
       return broken(.unsettled, "has \(regular.count) of \(job.count(of: group))")
     }
-    let stranded: [AllocationView] = stranded(of: group)
     if Set((regular + stranded).map(\.index)).count < job.count(of: group) { return placement(of: group) }
     if !stranded.isEmpty { return unexplained }
 
@@ -461,8 +492,10 @@ private struct JobGoal {
       !job.live(of: group).contains { $0.node == node }
     }
     let missing = vacant.filter { node in
-      let hasFailed = job.allocations(of: group).contains { $0.node == node && $0.clientStatus == "failed" }
-      return !excuses(.rescheduleDelay, if: hasFailed)
+      let last = job.allocations(of: group).filter { $0.node == node && !$0.isStandby }.max {
+        $0.createIndex < $1.createIndex
+      }
+      return !excuses(.rescheduleDelay, if: last?.clientStatus == "failed")
     }
     if missing.isEmpty { return isOutdated || !vacant.isEmpty ? unexplained : nil }
     if isHeld(group) {
@@ -471,10 +504,12 @@ private struct JobGoal {
     return waiting(despite: missing)
   }
 
-  /// What serves is known to.
+  /// What serves is known to, and what does not has a reason.
   private func status(of group: Int) -> Violation? {
     let passing: Int = job.groups.first { $0.number == group }?.passing ?? 0
     let serving: Int = job.live(of: group).count { !$0.isCanary && serves($0) }
+    if serving < job.live(of: group).count(where: { !$0.isCanary }), let unexplained { return unexplained }
+
     return job.health.isEmpty || passing == serving
       || excuses(.canary, if: job.live(of: group).contains(where: \.isCanary))
       ? nil : broken(.falseStatus, "has \(passing) passing, and \(serving) serve")

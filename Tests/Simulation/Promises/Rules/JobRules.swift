@@ -55,14 +55,21 @@ extension ClusterHistory {
   private var exceededTimeLimits: [Violation] {
     runs.compactMap { run in
       let limit: Milliseconds = shape(of: run).timeLimit
-      let deadline: Milliseconds = run.start.time + limit + cluster.latency
-      guard limit > 0, min(run.signalledAt ?? run.endedAt, views.last?.time ?? 0) > deadline else { return nil }
+      let end: Milliseconds = min(run.signalledAt ?? run.endedAt, views.last?.time ?? 0)
+      var deadline: Milliseconds = run.start.time + limit + cluster.latency
+      guard limit > 0, end > deadline else { return nil }
 
-      // The tour records a stall of its whole machine as a pause of the leader.
-      let lackedAgent: Bool = steps([.killAgent, .pauseLeader], from: deadline - cluster.latency, to: deadline).contains
-      { $0.node == nil || $0.node == run.start.node }
-      return excuses(.agentDown, if: lackedAgent)
-        ? nil : Violation(.timeLimitExceeded, at: deadline, "\(run) runs beyond its max_run_duration")
+      // The tour records a stall of its whole machine as a pause of the leader. An agent that returns needs time to start.
+      var start: Milliseconds = deadline - cluster.latency
+      for absence in steps([.killAgent, .pauseLeader], from: start, to: end).sorted(by: { $0.time < $1.time }) {
+        let isOfNode: Bool = absence.node == nil || absence.node == run.start.node
+        guard excuses(.agentDown, if: isOfNode && absence.time <= deadline) else { continue }
+
+        start = max(start, absence.until)
+        deadline = start + cluster.heartbeat + cluster.latency
+      }
+      return end > deadline
+        ? Violation(.timeLimitExceeded, at: deadline, "\(run) runs beyond its max_run_duration") : nil
     }
   }
 

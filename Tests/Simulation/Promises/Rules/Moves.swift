@@ -15,7 +15,10 @@ extension ClusterHistory {
 
     return views(from: start, to: end).reduce(Set(0..<cluster.nodes).subtracting(failed.map(\.first.node))) {
       rest, view in
-      guard let job = view.job(life.job.id), job.version == life.first.version else { return [] }
+      guard var job = view.job(life.job.id), job.version <= life.first.version else { return [] }
+
+      // The view before a placement may be from before its version.
+      job.revision = life.first.revision
       return rest.intersection(nodes(fitting: group, of: job, in: view))
     }
   }

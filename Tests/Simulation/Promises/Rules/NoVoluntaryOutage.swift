@@ -4,7 +4,7 @@ extension ClusterHistory {
 
   private func outage(_ run: Run) -> Violation? {
     let shape: JobShape = shape(of: run)
-    guard let time = run.signalledAt, run.served(from: time, to: time), let allocation = allocation(of: run),
+    guard let time = stopTime(of: run), run.served(from: time, to: time), let allocation = allocation(of: run),
       !excuses(.canary, if: allocation.last.isCanary), !wasForcedToStop(allocation, at: time)
     else { return nil }
 
@@ -142,7 +142,7 @@ extension ClusterHistory {
 
   /// A forced stop after `decided` is a failure that the servers could not foresee.
   private func wasStoppedByServers(_ run: Run, by time: Milliseconds, decided: Milliseconds) -> Bool {
-    guard let signalled = run.signalledAt, signalled <= time, deviceFaults(of: run, by: signalled).isEmpty else {
+    guard let signalled = stopTime(of: run), signalled <= time, deviceFaults(of: run, by: signalled).isEmpty else {
       return false
     }
     if signalled > decided - cluster.latency, let life = allocation(of: run), wasForcedToStop(life, at: signalled) {

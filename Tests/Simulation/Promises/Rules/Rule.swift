@@ -102,7 +102,8 @@ extension ClusterHistory {
         let start: Milliseconds = since[key] ?? view.time
         let hadLeader: Bool = !excuses(.noLeader, if: !steps(Self.serverFaults, from: start, to: view.time).isEmpty)
         since[key] = hadLeader ? start : view.time
-        if hadLeader, view.time - start > cluster.latency { found.append(Violation(rule, at: start, text)) }
+        guard hadLeader, !excuses(.momentary, if: view.time - start <= cluster.latency) else { continue }
+        found.append(Violation(rule, at: start, text))
       }
     }
 

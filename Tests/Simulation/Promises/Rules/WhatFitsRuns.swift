@@ -65,7 +65,8 @@ extension ClusterHistory {
 
   /// Whether the sums show a node for what a group lacks, in each version that may be the missing one.
   func fits(_ group: Int, of job: JobView, in view: ClusterView) -> Bool {
-    let isMixed: Bool = job.allocations.contains { $0.version != job.version }
+    let isRolledOut: Bool = job.deployment?.status == "successful"
+    let isMixed: Bool = job.allocations.contains { $0.version != job.version && !($0.hasEnded && isRolledOut) }
 
     // The sums do not know which node a system job's update has reached, or what a gang keeps of its capacity.
     if isMixed, excuses(.mixedVersions, if: shape(of: job).isOnEveryNode || shape(of: job).isGang) { return false }

@@ -38,7 +38,9 @@ extension StoredAllocation {
 
   var isForcedToMove: Bool { desiredTransition.migrate == true && desiredTransition.prepare != true }
 
-  var usesMovableVolume: Bool { group?.volumes.values.contains { $0.source == GroupShape.movableVolumeName } == true }
+  func hasSwitchingVolume(in state: StateReader) -> Bool {
+    state.hostVolumes(of: self).contains { $0.move?.phase == .switching }
+  }
 
   func passesChecks(in state: StateReader) -> Bool {
     guard !isTerminal, clientStatus == .running, let node = state.node(nodeID)?.value, node.status == .ready else {

@@ -11,6 +11,8 @@ struct BudgetCount {
   /// The group's allocations that existed before the entry, as they are after it.
   private let allocations: [StoredAllocation]
   private let serving: Set<AuditedInstance>
+  /// Those of `serving` that had their verdict on `min_healthy_time` before the entry.
+  private let judged: Set<AuditedInstance>
   /// The highest count among the versions that ran before the entry.
   private let reachedCount: Int
 
@@ -29,6 +31,8 @@ struct BudgetCount {
     self.allocations = allocations
     self.serving = serving
     state = after
+    let withVerdict = allocations.filter { before.allocation($0.id)?.value.deploymentStatus?.healthy != nil }
+    judged = Set(withVerdict.filter { $0.isServing(in: after) }.map(AuditedInstance.init))
     let running = allocations.compactMap { before.allocation($0.id)?.value }.filter { !$0.isTerminal && !$0.isStandby }
     reachedCount = running.compactMap(\.group?.count).max() ?? 0
     victims = stopped.filter { !serving.contains(AuditedInstance($0)) }
@@ -51,11 +55,17 @@ struct BudgetCount {
 
     // A higher count holds once the update has reached an instance.
     let count = min(group.count ?? 1, reachedCount)
-    guard serving.count < count - maxParallel else { return }
+
+    // An instance that has proven itself is given up only for others that have.
+    let areProven = victims.allSatisfy {
+      $0.deploymentStatus?.healthy == true && !$0.showsFailure && !$0.condition.isVerifying
+    }
+    let remaining = areProven ? judged.count : serving.count
+    guard remaining < count - maxParallel else { return }
 
     // The last instance that serves waits even for those that fit nowhere.
     let placed = min(Set((live + delayed).map(AuditedInstance.init)).count, count)
-    if serving.count < placed - maxParallel || serving.isEmpty {
+    if remaining < placed - maxParallel || serving.isEmpty {
       let rule: Rule = victims.allSatisfy(\.hasFailedWithValue) ? .recoveryIgnored : .budgetExceeded
       findings.violations.append((rule, text(of: count)))
     } else {

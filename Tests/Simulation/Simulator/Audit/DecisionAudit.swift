@@ -15,6 +15,8 @@ struct DecisionAudit {
     var judged: [Identifier] = []
   }
 
+  private static let leastLeadToPreempt: Int = 10
+
   /// The instances of system jobs that a rollout has stopped while they served, and that have not been available since.
   /// Each has the program that served. Once that has failed there too, the rollout is no longer to blame.
   private(set) var takenDown: [AuditedInstance: [String: String]] = [:]
@@ -30,6 +32,7 @@ struct DecisionAudit {
 
     switch entry {
     case .planResult(let plan):
+      judgePlacements(of: plan, before, &findings)
       judgeChanges(of: plan, before, after, &findings)
       judgeSuccesses(plan.deploymentUpdates, after, &findings)
     case .templateOrders(let payload): judgeTurns(payload.orders, before, after, &findings)
@@ -58,6 +61,13 @@ struct DecisionAudit {
     return findings
   }
 
+  private func judgePlacements(of plan: PlanResult, _ state: StateReader, _ findings: inout Findings) {
+    for node in plan.placements.compactMap({ state.node(plan.nodes[$0.node])?.value })
+    where node.status != .ready || node.schedulingEligibility != .eligible {
+      findings.violations.append((.constraintBroken, "\(plan.jobID) is placed on \(node.name), which takes no work"))
+    }
+  }
+
   // MARK: The budget
 
   private mutating func judgeChanges(
@@ -71,7 +81,7 @@ struct DecisionAudit {
         continue
       }
       // The state does not say who has forced a move. The rule that watches the tasks knows the drains' deadlines.
-      let mayBeForcedByDrain = old.isForcedToMove && !old.usesMovableVolume
+      let mayBeForcedByDrain = old.isForcedToMove && !old.hasSwitchingVolume(in: before)
       if new.isServerTerminal, !mayBeForcedByDrain { findings.judged.append(old.id) }
       guard old.isServing(in: before), !old.isExtraCanary else { continue }
 
@@ -82,6 +92,8 @@ struct DecisionAudit {
         after.currentDeployment(ofJob: old.jobKey)?.taskGroups[old.groupName]?.hasUnpromotedCanaries == true
       if change.stopReason == .countReduced, awaitsCanaries, old.nameIndex < old.group?.count ?? 0 {
         findings.violations.append((.countLoweredEarly, "\(old.label) is scaled away before the promotion"))
+      } else if change.stopReason == .updated, awaitsCanaries, Self.isOnlyCopyOfService(old, in: before) {
+        findings.violations.append((.rejectedVersion, "\(old.label) is updated before the promotion"))
       } else if let excuse = Self.excuse(for: change, of: old, by: plan, in: before) {
         findings.excuses.append(excuse)
       } else {
@@ -91,6 +103,14 @@ struct DecisionAudit {
 
     judgeStops(stopped, before, after, &findings)
     for group in Self.byGroup(shrunk) { judgeShrinking(of: group, after, &findings) }
+  }
+
+  private static func isOnlyCopyOfService(_ allocation: StoredAllocation, in state: StateReader) -> Bool {
+    let copies = state.allocations(ofJob: allocation.jobKey).map(\.value).filter {
+      AuditedInstance($0) == AuditedInstance(allocation) && !$0.isServerTerminal && !$0.isStandby && !$0.isExtraCanary
+        && !($0.isClientTerminal && $0.createIndex < allocation.createIndex)
+    }
+    return allocation.job.value.type == .service && copies.count == 1
   }
 
   /// An instance that has lost memory uses the budget until it has its verdict.
@@ -113,8 +133,13 @@ struct DecisionAudit {
   private static func excuse(
     for change: AllocationChange, of old: StoredAllocation, by plan: PlanResult, in state: StateReader
   ) -> Excuse? {
-    let priority = state.job(JobKey(plan.namespace, plan.jobID))?.spec.value.priority ?? 0
-    if change.desiredStatus == .evict, priority > old.job.value.priority ?? 0 { return .preempted }
+    if change.desiredStatus == .evict, let preemptor = state.job(JobKey(plan.namespace, plan.jobID))?.spec.value {
+      // Generated clusters have one setting for all types but system jobs, which always may.
+      let mayPreempt =
+        preemptor.type == .system || state.schedulerConfiguration.preemptionConfig.serviceSchedulerEnabled
+      let lead = (preemptor.priority ?? 0) - (old.job.value.priority ?? 0)
+      if mayPreempt, lead >= leastLeadToPreempt { return .preempted }
+    }
     if old.job.value.type == .system, state.node(old.nodeID)?.value.drainStrategy != nil { return .forcedMove }
 
     let job = state.job(old.jobKey)?.spec.value

@@ -9,7 +9,7 @@ import Testing
     story.start(node: 0)
     story.end(0, finishes ? .finished : .killed, isCalledSuccessful: true)
     story.job.health = "complete"
-    #expect(story.broken == (finishes ? [] : [.falseSuccess, .falseCompletion]))
+    #expect(story.broken == (finishes ? [] : [.falseSuccess, .falseCompletion, .workKilled]))
   }
 
   @Test(arguments: [0, 1]) func aForcedDrainExcusesOnlyItsOwnNode(drained: Int) {
@@ -129,7 +129,7 @@ import Testing
     story.end(0, .finished)
     story.end(1, finishes ? .finished : .killed)
     story.job.health = "complete"
-    #expect(story.broken == (finishes ? [] : [.falseCompletion]))
+    #expect(story.broken == (finishes ? [] : [.falseCompletion, .workKilled]))
   }
 
   @Test(arguments: ["complete", "failed"]) func aCompleteJobFailsNoDependency(health: String) {
