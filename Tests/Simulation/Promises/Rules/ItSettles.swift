@@ -30,11 +30,17 @@ extension ClusterHistory {
 
   /// A drain that has ended by itself leaves nothing on its node.
   private func leftovers(ofDrained node: NodeView, in view: ClusterView) -> Violation? {
+    // If the node was closed before, only a view of the drain shows that the servers have got the command.
+    func showsOpenOrDrainingNode(_ view: ClusterView) -> Bool {
+      view.node(node.number).map { $0.isEligible || $0.isDraining } ?? false
+    }
+
+    let commands: [Action] = [.drain, .makeEligible, .makeIneligible]
     guard node.isReady, !node.isEligible, !node.isDraining,
       let left = view.jobs.lazy.flatMap(\.live).first(where: { $0.node == node.number }),
-      let drain = steps([.drain, .makeEligible], from: 0, to: view.time).last(where: { $0.node == node.number }),
+      let drain = steps(commands, from: 0, to: view.time).last(where: { $0.node == node.number }),
       drain.action == .drain,
-      views(from: drain.time, to: view.time).contains(where: { $0.node(node.number)?.isDraining == true }),
+      views(from: drain.time, to: view.time).contains(where: showsOpenOrDrainingNode),
       !excuses(.nodeLost, if: wasLost(node.number, from: drain.time, to: view.time)),
       !wasRestored(from: drain.time, to: view.time)
     else { return nil }
@@ -80,7 +86,7 @@ private struct JobGoal {
     if job.live.contains(where: { !groups.contains($0.group) }), !excuses(.deploymentHeld, if: isUnprepared) {
       return broken(.unsettled, "runs a removed group")
     }
-    if shape.isBatch { return skippedGroup ?? batchWork }
+    if shape.isBatch { return skippedGroup ?? skippedNode ?? batchWork }
 
     let ofGroups: [Violation] = groups.compactMap { group in
       values(of: group) ?? (shape.isOnEveryNode ? systemInstances(of: group) : serviceInstances(of: group))
@@ -155,6 +161,26 @@ private struct JobGoal {
       return nil
     }
     return groups.filter { job.allocations(of: $0).isEmpty }.compactMap { placement(of: $0) }.first
+  }
+
+  /// A sysbatch job is not complete without a node that could have taken it all along.
+  private var skippedNode: Violation? {
+    guard shape.kind == .sysbatch, shape.distinct != .racks, job.health == "complete",
+      let start = history.views.first(where: { $0.job(job.id)?.isSameVersion(as: job) == true })?.time
+    else { return nil }
+
+    for group in groups {
+      let visited = history.allocations.filter { $0.job.id == job.id && $0.first.group == group }.map(\.first.node)
+      var skipped = Set(view.nodes.map(\.number)).subtracting(visited)
+      for earlier in history.views(from: start, to: view.time) where !skipped.isEmpty {
+        skipped.formIntersection(history.nodes(fitting: group, of: job, in: earlier))
+      }
+
+      if let node = skipped.min(), !history.wasRestored(from: start, to: view.time) {
+        return broken(.falseCompletion, "has never run on node \(node)")
+      }
+    }
+    return nil
   }
 
   private var batchWork: Violation? {

@@ -15,7 +15,7 @@ package enum Rule: String, CaseIterable, Sendable {
   case brokenInvariant
   case fitsButWaits, waitsBehindReservation, systemJobSkipsNode, falseReason, planDiffers
   case instanceNotRestored, failedNodeReused, nodeBlocksUpdate, overlapWaitsForSick
-  case unsettled, periodicStopped
+  case unsettled, periodicStopped, commandIgnored, soundVersionFails
   case noAdvice, adviceFails, valueFrozen, goodValueHalted, failedMoveHidden, rebalanceNeverEnds
 
   package var promise: Int {
@@ -39,7 +39,7 @@ package enum Rule: String, CaseIterable, Sendable {
       .failedNodeReused, .nodeBlocksUpdate, .overlapWaitsForSick:
       8
     case .unsettled, .periodicStopped, .noAdvice, .adviceFails, .valueFrozen, .goodValueHalted, .failedMoveHidden,
-      .rebalanceNeverEnds:
+      .rebalanceNeverEnds, .commandIgnored, .soundVersionFails:
       9
     }
   }

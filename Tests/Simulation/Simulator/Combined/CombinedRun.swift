@@ -15,7 +15,7 @@ package struct CombinedRun {
     history = workload.history
     violations =
       failure.map { [Violation(.brokenInvariant, at: workload.now, $0)] } ?? workload.history.violations
-      + workload.violations
+      + workload.violations + workload.history.ignoredCommands
   }
 
   package var unexpectedViolations: [Violation] { violations.filter { !$0.isKnownFailure } }

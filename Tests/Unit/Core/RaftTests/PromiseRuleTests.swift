@@ -320,6 +320,35 @@ import Testing
     #expect(story.unsettled == (status == "successful" ? [.instanceNotRestored] : []))
   }
 
+  @Test(arguments: [true, false]) func aStopTakesEffect(isStopped: Bool) {
+    let story = Story()
+    story.step(.stop)
+    story.job.isStopped = isStopped
+    story.wait(3_000)
+    #expect(story.history.ignoredCommands.map(\.rule) == (isStopped ? [] : [.commandIgnored]))
+  }
+
+  @Test(arguments: [true, false]) func aDeploymentFailsOnlyForACause(crashes: Bool) {
+    let story = Story()
+    story.deploy(version: 1, revision: 1)
+    if crashes { story.step(.crashTask) }
+    story.job.deployments[0].status = "failed"
+    story.wait(3_000)
+    #expect(story.history.ignoredCommands.map(\.rule) == (crashes ? [] : [.soundVersionFails]))
+  }
+
+  @Test(arguments: [2, 3]) func aCompleteSysbatchJobHasRunEverywhere(nodes: Int) {
+    let story = Story { $0.kind = .sysbatch }
+    for node in 0..<nodes {
+      story.start(node: node)
+      story.end(node, .finished, isCalledSuccessful: true)
+    }
+    story.job.isDead = true
+    story.job.health = "complete"
+    story.wait(500)
+    #expect(story.history.unsettled.map(\.rule) == (nodes == 3 ? [] : [.falseCompletion]))
+  }
+
   static let lastWords: [(String, [Rule])] = [
     ("", []), ("something is wrong", [.noAdvice]), ("run a new version of the job", [.adviceFails]),
   ]
