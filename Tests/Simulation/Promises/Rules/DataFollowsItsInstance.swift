@@ -5,7 +5,7 @@ extension ClusterHistory {
       // A canary has a disk of its own, which becomes the instance's if it is promoted.
       let runs: [Run] = all.filter { !excuses(.canary, if: allocation(of: $0)?.last.isCanary != false) }
       return runs.enumerated().compactMap { position, run -> Violation? in
-        guard shape(of: run).disk != .ephemeral, let writer = runs[..<position].last(where: { $0.lastToken != nil }),
+        guard shape(of: run).disk != .ephemeral, let writer = runs[..<position].last(where: { wrote($0, for: run) }),
           run.start.token != writer.lastToken, mustInherit(run, from: writer, among: all)
         else { return nil }
 
@@ -15,6 +15,16 @@ extension ClusterHistory {
           "\(run) lacks the last write of \(writer)" + circumstances(of: writer, at: run.start.time))
       }
     }
+  }
+
+  /// Whether an earlier run has written to the disk that a later one is to get. That of a canary waits for the promotion.
+  private func wrote(_ earlier: Run, for later: Run) -> Bool {
+    guard earlier.lastToken != nil, let old = allocation(of: earlier), let new = allocation(of: later) else {
+      return false
+    }
+
+    let promoted: Milliseconds = old.firstTime { !$0.isCanary } ?? Run.never
+    return old === new || !excuses(.canary, if: old.first.isCanary && promoted > new.placedBy)
   }
 
   /// Whether an instance of a group has to stay on a node that cannot take it.

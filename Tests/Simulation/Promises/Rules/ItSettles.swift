@@ -425,6 +425,18 @@ private struct JobGoal {
     return missing.sorted().first { index in
       let last = own.filter { $0.index == index && !$0.isStandby }.max { $0.createIndex < $1.createIndex }
       return !excuses(.awaitsDisk, if: last.map(hasDataOfUnprovenVersion) == true)
+        && !excuses(.scaledAway, if: last.map(isAddedAgainByUnpromotedVersion) == true)
+    }
+  }
+
+  /// A lower count has ended its instance. The higher count that brings the index back waits for its canaries.
+  private func isAddedAgainByUnpromotedVersion(_ allocation: AllocationView) -> Bool {
+    guard job.deployment?.unpromotedGroups.contains(allocation.group) == true,
+      let stop = history.allocation(allocation.id)?.stoppedAt, stop <= view.time
+    else { return false }
+
+    return history.views(from: stop, to: stop).contains {
+      $0.job(job.id).map { $0.count(of: allocation.group) <= allocation.index } ?? false
     }
   }
 

@@ -10,7 +10,7 @@ extension ClusterHistory {
   private func alternatives(to life: AllocationLife, from start: Milliseconds, to end: Milliseconds) -> Set<Int> {
     let group = life.first.group
     let failed = allocations.filter {
-      $0.job.id == life.job.id && $0.first.group == group && $0.last.clientStatus == "failed"
+      $0.job.id == life.job.id && $0.first.group == group && $0.wasEver { $0.clientStatus == "failed" }
     }
 
     return views(from: start, to: end).reduce(Set(0..<cluster.nodes).subtracting(failed.map(\.first.node))) {
