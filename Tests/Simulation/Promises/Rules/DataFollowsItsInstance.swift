@@ -2,10 +2,10 @@
 extension ClusterHistory {
   var data: [Violation] {
     runsByInstance.flatMap { all in
-      // A canary has a disk of its own.
-      let runs: [Run] = all.filter { !excuses(.canary, if: allocation(of: $0)?.wasEver(\.isCanary) != false) }
+      // A canary has a disk of its own, which becomes the instance's if it is promoted.
+      let runs: [Run] = all.filter { !excuses(.canary, if: allocation(of: $0)?.last.isCanary != false) }
       return runs.enumerated().compactMap { position, run -> Violation? in
-        guard shape(of: run).disk != .ephemeral, let writer = runs[..<position].last(where: { $0.lastToken != nil }),
+        guard shape(of: run).disk != .ephemeral, let writer = runs[..<position].last(where: { wrote($0, for: run) }),
           run.start.token != writer.lastToken, mustInherit(run, from: writer, among: all)
         else { return nil }
 
@@ -15,6 +15,16 @@ extension ClusterHistory {
           "\(run) lacks the last write of \(writer)" + circumstances(of: writer, at: run.start.time))
       }
     }
+  }
+
+  /// Whether an earlier run has written to the disk that a later one is to get. That of a canary waits for the promotion.
+  private func wrote(_ earlier: Run, for later: Run) -> Bool {
+    guard earlier.lastToken != nil, let old = allocation(of: earlier), let new = allocation(of: later) else {
+      return false
+    }
+
+    let promoted: Milliseconds = old.firstTime { !$0.isCanary } ?? Run.never
+    return old === new || !excuses(.canary, if: old.first.isCanary && promoted > new.placedBy)
   }
 
   /// Whether an instance of a group has to stay on a node that cannot take it.
@@ -88,20 +98,24 @@ extension ClusterHistory {
       return !((isReset || wasCommanded([.purge], old, by: time)) && wasRestored(from: writer.start.time, to: time))
     }
 
+    if excuses(.canary, if: new.first.isCanary) { return false }
+
     // Of two copies that ran side by side, either may be the one that stays.
     let isForked: Bool = all.contains { other in
       guard let copy = allocation(of: other), copy !== old, other.start.time < time else { return false }
+      if old.first.isCanary, copy.placedBy < old.placedBy, copy.stoppedAt < old.stoppedAt { return false }
+
       let ranBeside: Bool = other.endedAt > old.placedBy
       let wasPreferred: Bool = ranBeside && copy.stoppedAt > old.stoppedAt
       return other.endedAt > writer.start.time || wasPreferred
     }
     // A rebooted node restarts a system job's tasks before it hears that they were stopped.
-    let lastWanted: Milliseconds = min(old.stoppedAt, writer.start.time)
+    let lastWanted: Milliseconds = max(min(old.stoppedAt, writer.start.time), old.placedBy)
     let wasRemoved: Bool = views(from: lastWanted, to: time).contains {
       $0.job(old.job.id).map { $0.isStopped || $0.count(of: run.start.group) <= run.start.index } ?? true
     }
     if excuses(.secondCopy, if: isForked || new.placedBy < old.placedBy) || excuses(.scaledAway, if: wasRemoved)
-      || wasRestored(from: old.placedAfter, to: time)
+      || wasUpsetByRestore(old, before: new, by: time)
     {
       return false
     }

@@ -10,12 +10,15 @@ extension ClusterHistory {
   private func alternatives(to life: AllocationLife, from start: Milliseconds, to end: Milliseconds) -> Set<Int> {
     let group = life.first.group
     let failed = allocations.filter {
-      $0.job.id == life.job.id && $0.first.group == group && $0.last.clientStatus == "failed"
+      $0.job.id == life.job.id && $0.first.group == group && $0.wasEver { $0.clientStatus == "failed" }
     }
 
     return views(from: start, to: end).reduce(Set(0..<cluster.nodes).subtracting(failed.map(\.first.node))) {
       rest, view in
-      guard let job = view.job(life.job.id), job.version == life.first.version else { return [] }
+      guard var job = view.job(life.job.id), job.version <= life.first.version else { return [] }
+
+      // The view before a placement may be from before its version.
+      job.revision = life.first.revision
       return rest.intersection(nodes(fitting: group, of: job, in: view))
     }
   }

@@ -15,7 +15,7 @@ package enum Rule: String, CaseIterable, Sendable {
   case brokenInvariant
   case fitsButWaits, waitsBehindReservation, systemJobSkipsNode, falseReason, planDiffers
   case instanceNotRestored, failedNodeReused, nodeBlocksUpdate, overlapWaitsForSick
-  case unsettled, periodicStopped
+  case unsettled, periodicStopped, commandIgnored, soundVersionFails
   case noAdvice, adviceFails, valueFrozen, goodValueHalted, failedMoveHidden, rebalanceNeverEnds
 
   package var promise: Int {
@@ -39,7 +39,7 @@ package enum Rule: String, CaseIterable, Sendable {
       .failedNodeReused, .nodeBlocksUpdate, .overlapWaitsForSick:
       8
     case .unsettled, .periodicStopped, .noAdvice, .adviceFails, .valueFrozen, .goodValueHalted, .failedMoveHidden,
-      .rebalanceNeverEnds:
+      .rebalanceNeverEnds, .commandIgnored, .soundVersionFails:
       9
     }
   }
@@ -102,7 +102,8 @@ extension ClusterHistory {
         let start: Milliseconds = since[key] ?? view.time
         let hadLeader: Bool = !excuses(.noLeader, if: !steps(Self.serverFaults, from: start, to: view.time).isEmpty)
         since[key] = hadLeader ? start : view.time
-        if hadLeader, view.time - start > cluster.latency { found.append(Violation(rule, at: start, text)) }
+        guard hadLeader, !excuses(.momentary, if: view.time - start <= cluster.latency) else { continue }
+        found.append(Violation(rule, at: start, text))
       }
     }
 
