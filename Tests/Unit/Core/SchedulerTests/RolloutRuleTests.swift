@@ -368,14 +368,18 @@ import Testing
   }
 
   @Test(arguments: [1, 2]) func aNewVersionAvoidsTheNodeOnWhichItsInstanceHasFailed(nodes: Int) throws {
-    var web = try ServingCluster(ServingCluster.job("a"), nodes: nodes)
-    let failed = web.live[0]
-    try #require(web.live[1].nodeID == failed.nodeID, "bin packing prefers that node")
+    var affinity = Affinity()
+    affinity.lTarget = "${node.unique.name}"
+    affinity.operand = "="
+    affinity.rTarget = "node-1"
+    affinity.weight = 100
 
-    try web.cluster.report(failed.id, .failed)
-    try web.run(ServingCluster.job("b"))
-    #expect(web.releases == ["b", "a"])
-    #expect((web.live[0].nodeID == failed.nodeID) == (nodes == 1))
+    var web = try ServingCluster(ServingCluster.job("a", count: 1) { $0.affinities = [affinity] }, nodes: nodes)
+    try #require(web.live.map(\.nodeID) == [identifier(1)])
+
+    try web.cluster.report(web.live[0].id, .failed)
+    try web.run(ServingCluster.job("b", count: 1) { $0.affinities = [affinity] })
+    #expect(web.releases == ["b"] && web.live.map(\.nodeID) == [identifier(UInt64(nodes))])
   }
 
   @Test(arguments: [true, false]) func aSickInstanceThatIsStoppedLeavesItsNode(isSick: Bool) throws {
