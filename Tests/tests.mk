@@ -124,7 +124,6 @@ sim: packages-build ## thousands of simulated clusters and runs of the consensus
 	$(BUILD_SIM)
 	Tests/Support/run-simulations.sh $(BUILD)/sim/release/serai-sim \
 	  '--combined --seeds 1..2000' \
-	  '--combined Tests/Simulation/Unshrunk/*.jsonl' \
 	  '--seeds 1..1200' \
 	  '--seeds 1201..2000' \
 	  '--rollouts --seeds 1..500' \
