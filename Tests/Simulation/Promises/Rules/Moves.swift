@@ -34,7 +34,8 @@ extension ClusterHistory {
     guard let old = earlier.max(by: { $0.createIndex < $1.createIndex }), old.clientStatus == "failed",
       old.node == new.first.node, !old.isStandby, isFreeToMove(new),
       old.version == new.first.version || old.desiredStatus == "run" && !old.isCanary && !new.first.isStandby,
-      let other = alternatives(to: new, from: new.placedAfter, to: new.placedBy).min()
+      let other = alternatives(to: new, from: new.placedAfter, to: new.placedBy).min(),
+      !views(from: new.placedAfter, to: new.placedBy).contains(where: { mayMeetReservation(new.job, in: $0) })
     else { return nil }
 
     return Violation(

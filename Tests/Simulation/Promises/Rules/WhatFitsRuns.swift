@@ -129,8 +129,12 @@ extension ClusterHistory {
 
   /// The exception of the promise: the job says that it waits for a reservation, and another is entitled to one.
   func waitsForReservation(_ job: JobView, in view: ClusterView) -> Bool {
-    blamesReservation(job)
-      && excuses(.reservation, if: view.jobs.contains { $0.id != job.id && mayReserve($0, against: job, in: view) })
+    blamesReservation(job) && mayMeetReservation(job, in: view)
+  }
+
+  /// Whether another job is entitled to capacity that looks free to this one.
+  func mayMeetReservation(_ job: JobView, in view: ClusterView) -> Bool {
+    excuses(.reservation, if: view.jobs.contains { $0.id != job.id && mayReserve($0, against: job, in: view) })
   }
 
   private func mayReserve(_ other: JobView, against job: JobView, in view: ClusterView) -> Bool {
