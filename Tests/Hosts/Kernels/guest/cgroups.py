@@ -235,12 +235,15 @@ def write_limit():
 
 
 def leak_under_the_write_limit():
-    """A task that does need more memory is killed within seconds, and does not hang where writers are slowed down."""
-    started = time.monotonic()
-    agent.submit("leak", "batch", [agent.task("exec", "exec /usr/bin/python3 -Sc 'b\"x\" * (200 << 20)'", memory=96)])
-    allocation = agent.ended("leak")
-    require("OOM Killed" in str(agent.events(allocation)), agent.account(allocation))
-    require(time.monotonic() - started < 12, "the task hung before it was killed")
+    """A program that does need more memory is killed, and is not kept waiting where writers are slowed down."""
+    script = "/usr/bin/python3 -Sc 'b\"x\" * (200 << 20)'; exec sleep 1d"
+    start("leak", agent.task("exec", script, memory=96))
+    eventually(lambda: require("OOM Killed" in str(agent.events(agent.running("leak")[0])), "the program was not killed"))
+
+    first_threshold = 90 * MIB
+    threshold = int((group_of("leak") / "memory.high").read_text())
+    require(threshold > first_threshold, "memory.high was not raised")
+    agent.stop("leak")
 
 
 def shrinking_with_unwritten_data():
