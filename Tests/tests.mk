@@ -232,7 +232,7 @@ test-numbers: integration-tests ## more extreme values in every number of every 
 	SERAI_ALL_SEEDS=1 SERAI_NUMERIC_ROUNDS=48 $(RUN_TESTS) NumericFieldTests
 
 # The commit of the last release in docs/operate/upgrading.md.
-LAST_RELEASE := f272da44
+LAST_RELEASE := 9631aaeb
 RELEASED := $(BUILD)/released/$(LAST_RELEASE)
 $(RELEASED): | packages-agents
 	Tests/Support/Released/build.sh $(LAST_RELEASE) $@ $(SWIFT_BUILD) $(ONE_BUILD_FLAGS)
