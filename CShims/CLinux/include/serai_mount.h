@@ -29,6 +29,6 @@ int serai_pivot_here(void);
 int serai_remount(int root, uint64_t set, uint64_t clear);
 /// mount(2) with MS_PRIVATE, MS_SLAVE or MS_SHARED.
 int serai_propagate(const char *_Nonnull path, int recursive, uint64_t propagation);
-/// Runs `body` in a process that shares the caller's memory and descriptors and has a private copy of its mounts, and waits for
-/// its end.
+/// Runs `body` in a thread or process that shares the caller's memory and descriptors and has a private copy of its mounts,
+/// and waits for its end.
 int serai_with_scratch_mounts(void (*_Nonnull body)(void *_Nullable context), void *_Nullable context);
