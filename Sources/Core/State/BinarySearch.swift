@@ -1,7 +1,8 @@
 extension Range<Int> {
   /// The first number for which `isBefore` does not hold, or the upper bound. It must hold for none after that number.
   @inlinable @inline(__always) func partitionPoint(_ isBefore: (Int) -> Bool) -> Int {
-    var (low, high): (Int, Int) = (lowerBound, upperBound)
+    var low = lowerBound
+    var high = upperBound
     while low < high {
       let middle: Int = (low + high) / 2
       if isBefore(middle) { low = middle + 1 } else { high = middle }

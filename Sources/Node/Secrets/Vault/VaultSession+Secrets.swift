@@ -38,6 +38,7 @@ extension VaultSession {
     var grant = first
     var backoff = Backoff(limit: .seconds(30))
 
+    // Only the clock makes a lease due. If a rendering has replaced the secret by then, its query renews the new lease.
     while await sleep(for: grant.lease.untilDue), state.secrets[key]?.response == first.response {
       do throws(VaultError) {
         guard let renewed = try await renew(grant) else { return }

@@ -104,7 +104,11 @@ final class JobHealthWatch: Sendable {
   private func judgeTouchedJobs(beside core: ServerCore) async -> Duration {
     let (taken, isAll, touched) = contents.withLock { contents in
       defer { (contents.state, contents.judging, contents.touched) = (nil, contents.touched, []) }
-      if contents.isAllTouched { (contents.known, contents.waiting, contents.passIndex) = ([:], [], 0) }
+      if contents.isAllTouched {
+        contents.known = [:]
+        contents.waiting = []
+        contents.passIndex = 0
+      }
       defer { contents.isAllTouched = false }
       return (contents.state, contents.isAllTouched, contents.touched)
     }

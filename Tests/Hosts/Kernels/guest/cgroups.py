@@ -202,6 +202,7 @@ def processor_shares():
     busy = [eventually(lambda: group_of(job)) for job in jobs]
 
     def used_after(seconds):
+        # A share of the CPU shows only over a period.
         time.sleep(seconds)
         return [counter(group, "cpu.stat", "usage_usec") for group in busy]
 
