@@ -70,15 +70,24 @@ public struct OperatorEndpoints: Subsystem {
           "\(name(of: target)) is a non-voter and cannot lead: it is promoted once it has been stable for a while")
       }
     }
-    let chosen = try await core.transferLeadership(to: target.map { ServerID($0) })
+
+    let wanted = target.map { ServerID($0) }
+    var chosen = try await core.transferLeadership(to: wanted)
+    var offersLeft = Self.leadershipOffers - 1
     var retry: LeaderRetry = retry(until: .now + requestTimeout)
     while true {
       let raftStatus = raftStatus
       if let leader = raftStatus.leader, leader != self.id { return leader }
       // It may have lost leadership since it was looked at: then somebody is just taking over.
-      if raftStatus.leader == self.id, await !core.isHandingOver, self.raftStatus.leader == self.id { break }
+      if raftStatus.leader == self.id, await !core.isHandingOver, self.raftStatus.leader == self.id {
+        guard offersLeft > 0 else { break }
+        offersLeft -= 1
+        // A refusal means that an earlier offer has just been taken, which the next turn finds.
+        chosen = (try? await core.transferLeadership(to: wanted)) ?? chosen
+      }
       guard await retry.pause() else { break }
     }
+
     let peer = raftStatus.peers.first { $0.serverID == chosen }.map { name(of: $0.id) } ?? "\(chosen)"
     throw ServerError(
       .unavailable,
@@ -90,7 +99,7 @@ public struct OperatorEndpoints: Subsystem {
   public func handOver() async {
     guard raftStatus.leader == id, raftStatus.peers.contains(where: { $0.isVoter && $0.id != id }) else { return }
     do throws(ServerError) {
-      let heir = try await transferLeadership(attempts: Self.handOverAttempts)
+      let heir = try await transferLeadership(id: nil, address: nil, requestTimeout: Self.handOverTimeout)
       logger.info("transferred leadership to another server", ["name": name(of: heir)])
       // The others hear of it with its heartbeats; until then they ask here, and have to be told that it is another one.
       let heartbeats = 4 * configuration.raftLimits.heartbeatInterval
@@ -101,19 +110,12 @@ public struct OperatorEndpoints: Subsystem {
     }
   }
 
-  /// A follower whose disk stalls for an election timeout misses one offer, but usually takes the next.
-  private static let handOverAttempts: Int = 4
+  /// An offer lasts for an election timeout, which a follower with a busy disk can miss several times. Writes wait while an
+  /// offer stands, so a follower that is down gets no more than this many.
+  private static let leadershipOffers: Int = 8
 
-  /// Offers leadership to the furthest voter, and again while this server keeps it.
-  private func transferLeadership(attempts: Int) async throws(ServerError) -> Identifier {
-    do throws(ServerError) {
-      // When all servers stop at once nobody takes over; and otherwise the others elect one when this one is gone.
-      return try await transferLeadership(id: nil, address: nil, requestTimeout: .seconds(1))
-    } catch {
-      guard attempts > 1, raftStatus.leader == id else { throw error }
-      return try await transferLeadership(attempts: attempts - 1)
-    }
-  }
+  /// When all servers stop at once, nobody takes over. Otherwise the others elect a leader when this server is gone.
+  private static let handOverTimeout: Duration = .seconds(2)
 
   private func member(id: Identifier?, address: String?) throws(ServerError) -> Identifier {
     let raftStatus = raftStatus
