@@ -53,6 +53,19 @@ import Testing
     }
   }
 
+  @Test func aFollowerThatStallsForAMomentStillTakesOver() async throws {
+    try await ServerGroup.ofThree { _, group, leader, heir in
+      try heir.signal(SIGSTOP)
+      async let answer = leader.request(.put, "/v1/operator/raft/transfer-leadership?address=\(heir.rpcAddress)")
+      // This is the fault: a stall that outlasts the first offer, which stands for 250 ms.
+      try await Task.sleep(for: .milliseconds(400))
+      try heir.signal(SIGCONT)
+
+      let status = try await answer.status
+      #expect(status == .ok, "\(group.logs)")
+    }
+  }
+
   /// An agent that is stopped in order leaves nobody waiting for an election: every write through another server is made.
   @Test func aLeaderThatIsStoppedHandsItsOfficeOn() async throws {
     try await Scratch.with { scratch in
