@@ -50,8 +50,6 @@ public struct API: Sendable {
   /// The longest way there is: a client, its server, the server that another client is connected to, that client. Two servers
   /// that each take the other for that one must not hand a request to and fro.
   private static let maximumHops = 4
-  /// The largest body that is read in no time.
-  private static let inlineBodyBytes = 16 << 10
 
   /// Finds what answers a request from outside the cluster.
   /// - Parameter requiresToken: refuses a request without a valid token or workload identity, even with ACLs off.
@@ -60,7 +58,9 @@ public struct API: Sendable {
     outside.headers.remove(withPrefix: "X-Serai-", except: Self.callersHeaders)
     let request: HTTPRequest = outside
     let found = router.find(request.method, request.target.segments)
-    if case .route(let route, _) = found, !route.runsInline || request.body.count > Self.inlineBodyBytes {
+    if case .route(let route, let parameters) = found,
+      !route.runsInline(APIRequest(http: request, parameters: parameters), in: context.server?.reader)
+    {
       return .onPool { await respond(to: request, found, requiresToken: requiresToken) }
     }
     return .inline { await respond(to: request, found, requiresToken: requiresToken) }

@@ -59,9 +59,8 @@ struct Route: Sendable {
   var isFiltered = false
   /// Whether the route changes nothing although its method says so.
   var onlyReads = false
-  /// Whether the route has work for a fraction of a millisecond at most, however large the state is: one record is read or
-  /// changed. See `HTTPHandling.inline`.
-  var runsInline = false
+  /// When the route is answered on the thread that read the request.
+  var inlineRule: InlineRule = .never
   /// What the audit log records of the body.
   var subjectsInBody: (@Sendable (inout APIRequest) throws -> [AuditSubject])?
   /// Whether a GET may have a body, as in Nomad.
@@ -144,13 +143,6 @@ struct Route: Sendable {
   func withHandshake() -> Route {
     var route = self
     route.takesHandshake = true
-    return route
-  }
-
-  /// The same route, answered on the thread that read the request.
-  func inline() -> Route {
-    var route = self
-    route.runsInline = true
     return route
   }
 

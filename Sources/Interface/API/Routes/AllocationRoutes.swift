@@ -15,7 +15,7 @@ let allocationRoutes: [Route] = [
       of: state.allocations, order: state.allocationsByCreation, index: index,
       where: { request.includes($0.jobKey.namespace) }, record: { $0.allocation(includingJob: true) },
       show: { AllocationListStub(of: $0, withResources: withResources, withStates: withStates) })
-  }.measured("alloc.list", "alloc.list").filtered(),
+  }.measured("alloc.list", "alloc.list").filtered().inline { _, state in state.allocations.count },
   Route([.get], "/v1/allocation/:id", .server, .allocation(.readJob)) { request, context in
     let id = try request.identifier("id", "alloc")
     let (state, index) = try await request.read(context, watching: [.allocation(id)]) {
@@ -24,7 +24,7 @@ let allocationRoutes: [Route] = [
     guard let allocation = state.allocation(id)?.value else { return request.missing("alloc not found", index: index) }
     return try request.json(
       allocation.allocation(includingJob: true).withOldResources(), headers: request.indexHeaders(index))
-  }.measured("alloc.get_alloc", "alloc.read"),
+  }.measured("alloc.get_alloc", "alloc.read").inline(counting: InlineRecords.ofAllocation),
   Route([.put, .post], "/v1/allocation/:id/stop", .server, .allocation(.allocLifecycle)) { request, context in
     let response = try await context.theServer().allocations.stopAllocation(
       try request.identifier("id", "alloc"), noShutdownDelay: try request.flag("no_shutdown_delay"),
@@ -55,7 +55,7 @@ let evaluationRoutes: [Route] = [
         request.includes($0.namespace) && (job.isEmpty || $0.jobID == job)
           && (status.isEmpty || $0.status.rawValue == status)
       }, record: { $0 }, show: { $0 })
-  }.measured("eval.list", "eval.list").filtered(),
+  }.measured("eval.list", "eval.list").filtered().inline { _, state in state.evaluations.count },
   Route([.delete], "/v1/evaluations", .server, .management) { request, context in
     let body = try request.requiredBody(EvaluationDeletion.self)
     let state = try context.theServer().reader
@@ -90,7 +90,9 @@ let evaluationRoutes: [Route] = [
     guard var evaluation = state.evaluation(id)?.value else { return request.missing("eval not found", index: index) }
     if try request.flag("related") { evaluation.relatedEvals = state.related(to: evaluation) }
     return try request.json(evaluation, headers: request.indexHeaders(index))
-  }.measured("eval.get_eval", "eval.read"),
+  }.measured("eval.get_eval", "eval.read").inline { request, state in
+    request.query["related"] == nil ? 1 : state.evaluations.count
+  },
   Route([.get], "/v1/evaluation/:id/allocations", .server, .evaluation(.readJob)) { request, context in
     let id = try request.identifier("id", "eval")
     let (state, index) = try await request.read(context, watching: [.evaluationAllocations(id)]) {
@@ -146,7 +148,7 @@ let deploymentRoutes: [Route] = [
     return try request.chronologicalPage(
       of: state.deployments, order: state.deploymentsByCreation, index: index,
       where: { request.includes($0.namespace) }, record: { $0 }, show: { $0 })
-  }.measured("deployment.list", "deployment.list").filtered(),
+  }.measured("deployment.list", "deployment.list").filtered().inline { _, state in state.deployments.count },
   Route([.get], "/v1/deployment/allocations/:id", .server, .deployment(.readJob)) { request, context in
     let id = try request.identifier("id", "deployment")
     let (state, index) = try await request.read(context, watching: [.deploymentAllocations(id)]) {

@@ -7,7 +7,8 @@ internal import State
 private let put: [HTTPMethod] = [.put, .post]
 
 let jobRoutes: [Route] = [
-  Route([.get], "/v1/jobs", .server, .listing(.listJobs), listJobs).measured("job.list", "job.list").filtered(),
+  Route([.get], "/v1/jobs", .server, .listing(.listJobs), listJobs).measured("job.list", "job.list").filtered()
+    .inline(counting: InlineRecords.ofJobList),
   Route(put, "/v1/jobs", .server, .registration, registerJob).measured("job.register", "job.write").inRegionOfJob(
     JobRegisterRequest.self),
   Route(put, "/v1/jobs/parse", .agent, .namespace(.parseJob, .submitJob), parseJob),
@@ -19,7 +20,7 @@ let jobRoutes: [Route] = [
   }.measured("job.validate", "job.read").reading().inRegionOfJob(JobValidateRequest.self),
   Route([.get], "/v1/job/:id*/allocations", .server, .namespace(.readJob), jobAllocations).measured(
     "job.allocations", "job.list"
-  ).filtered(),
+  ).filtered().inline(counting: InlineRecords.ofJob),
   Route([.get], "/v1/job/:id*/evaluations", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(context, watching: [.jobEvaluations(key), .table(.evaluations)]) {
@@ -28,7 +29,7 @@ let jobRoutes: [Route] = [
     let evaluations = state.evaluations(ofJob: key).map(\.value).sorted { $0.createIndex > $1.createIndex }
     return try request.json(
       try request.selected(evaluations) { $0 }, headers: request.indexHeaders(index))
-  }.measured("job.evaluations", "job.list").filtered(),
+  }.measured("job.evaluations", "job.list").filtered().inline(counting: InlineRecords.ofJob),
   Route([.get], "/v1/job/:id*/deployments", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(context, watching: [.jobDeployments(key)]) {
@@ -37,7 +38,7 @@ let jobRoutes: [Route] = [
     let deployments = state.deployments(ofJob: key).map(\.value).sorted { $0.createIndex > $1.createIndex }
     return try request.json(
       try request.selected(deployments) { $0 }, headers: request.indexHeaders(index))
-  }.measured("job.deployments", "job.list").filtered(),
+  }.measured("job.deployments", "job.list").filtered().inline(counting: InlineRecords.ofJob),
   Route([.get], "/v1/job/:id*/deployment", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(context, watching: [.jobDeployments(key)]) {
@@ -45,7 +46,7 @@ let jobRoutes: [Route] = [
     }
     let latest = state.latestDeployment(ofJob: key)?.value
     return try request.json(latest, headers: request.indexHeaders(index))
-  }.measured("job.latest_deployment", "job.read"),
+  }.measured("job.latest_deployment", "job.read").inline(counting: InlineRecords.ofJob),
   Route([.get], "/v1/job/:id*/summary", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(
@@ -55,7 +56,7 @@ let jobRoutes: [Route] = [
     }
     guard let summary = state.summary(ofJob: key) else { return request.missing("job not found", index: index) }
     return try request.json(summary, headers: request.indexHeaders(index))
-  }.measured("job_summary.get_job_summary", "job.read"),
+  }.measured("job_summary.get_job_summary", "job.read").inline(counting: InlineRecords.ofJob),
   Route([.get], "/v1/job/:id*/versions", .server, .namespace(.readJob), jobVersions).measured(
     "job.get_job_versions", "job.read"),
   Route([.get], "/v1/job/:id*/why", .scheduler, .namespace(.readJob)) { request, context in
@@ -156,7 +157,7 @@ let jobRoutes: [Route] = [
     }
     guard let job = state.job(key) else { return request.missing("job not found", index: index) }
     return try request.json(job.job, headers: request.indexHeaders(index))
-  }.measured("job.get_job", "job.read"),
+  }.measured("job.get_job", "job.read").inline(counting: InlineRecords.ofJob),
   Route(put, "/v1/job/:id*", .server, .registration) { request, context in
     let body = try request.registration()
     try sameJob(request, body.job)

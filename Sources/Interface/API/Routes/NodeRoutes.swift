@@ -14,7 +14,7 @@ let nodeRoutes: [Route] = [
     return try request.page(
       of: state.nodes, within: try request.identifierRange, index: index, select: { $1.value }, record: { $0 },
       show: try request.nodeStub())
-  }.measured("client.list", "node.list").filtered(),
+  }.measured("client.list", "node.list").filtered().inline { _, state in state.nodes.count },
   Route([.put, .post], "/v1/nodes/end-hold", .server, .cluster(.nodeWrite)) { request, context in
     let result = try await context.theServer().nodes.endHold()
 
@@ -82,7 +82,7 @@ let nodeRoutes: [Route] = [
       allocations = allocations.map { $0.withOwnGroupOnly() }
     }
     return try request.json(allocations, headers: request.indexHeaders(index))
-  }.measured("client.get_allocs", "node.list"),
+  }.measured("client.get_allocs", "node.list").inline(counting: InlineRecords.onNode),
   Route([.put, .post], "/v1/node/:id/evaluate", .server, .cluster(.nodeWrite)) { request, context in
     let result = try await context.theServer().nodes.evaluateNode(try request.identifier("id", "node"))
     return try request.nodeUpdate(result.evaluations, result.index)
@@ -127,7 +127,7 @@ let nodeRoutes: [Route] = [
     }
     guard let node = state.node(id)?.value else { return request.missing("node not found", index: index) }
     return try request.json(node, headers: request.indexHeaders(index))
-  }.measured("client.get_node", "node.read"),
+  }.measured("client.get_node", "node.read").inline(),
 ]
 
 extension Right {
@@ -179,7 +179,7 @@ let namespaceRoutes: [Route] = [
     return try request.page(of: state.namespaces, within: request.nameRange, index: index) {
       request.caller.rights.knows(.namespace, $0.name) ? $0 : nil
     }
-  }.measured("namespace.list_namespace", "namespace.list").filtered(),
+  }.measured("namespace.list_namespace", "namespace.list").filtered().inline { _, state in state.namespaces.count },
   Route([.put, .post], "/v1/namespaces", .server, .management) { request, context in
     let namespace = try request.requiredBody(Namespace.self)
     return try await request.upsert(namespace, context)

@@ -1,5 +1,6 @@
 import Codec
 import HTTP
+import Server
 import Testing
 
 @testable import API
@@ -12,6 +13,9 @@ import Testing
     (.put, "/v1/namespace/db", #"{"Description": "a"}"#, 200),
     (.get, "/v1/namespace/db", "", 200),
     (.head, "/v1/namespace/db", "", 200),
+    (.get, "/v1/namespaces", "", 200),
+    (.get, "/v1/jobs?prefix=web", "", 200),
+    (.get, "/v1/job/web/summary", "", 404),
     (.put, "/v1/namespace/db", #"{"Name": "other"}"#, 400),
     (.put, "/v1/namespace/db", #"{"Name": "#, 400),
     (.put, "/v1/namespace/db", "", 400),
@@ -23,11 +27,37 @@ import Testing
   ]
 
   @Test func answersAreTheSameAsOnThePool() async throws {
-    #expect(API.routes.contains { $0.runsInline })
     let inline = try await answers { api, request in api.handling(of: request) }
     let pool = try await answers { api, request in .onPool { await api.respond(to: request) } }
     #expect(inline == pool)
     #expect(inline.map(\.status) == Self.requests.map(\.3))
+  }
+
+  @Test func aReadLeavesTheThreadWhenItsAnswerGrows() async throws {
+    let test = try await TestAPI()
+    func runsInline(_ target: String) throws -> Bool {
+      let request = HTTPRequest(method: .get, target: try HTTPTarget(parsing: target))
+      guard case .route(let route, let parameters) = test.api.router.find(.get, request.target.segments) else {
+        Issue.record("\(target) has no route")
+        return false
+      }
+      return route.runsInline(APIRequest(http: request, parameters: parameters), in: test.server.reader)
+    }
+
+    #expect(try await test.register("web").status == 200)
+    for target in ["/v1/jobs", "/v1/evaluations", "/v1/job/web/evaluations", "/v1/namespace/db"] {
+      #expect(try runsInline(target), "\(target)")
+    }
+    for target in ["/v1/jobs?index=5", "/v1/jobs?filter=Stop", "/v1/job/web/versions"] {
+      #expect(try !runsInline(target), "\(target)")
+    }
+
+    for number in 0...Route.mostInlineRecords { #expect(try await test.register("job-\(number)").status == 200) }
+    for target in ["/v1/jobs?prefix=web", "/v1/job/web/evaluations"] { #expect(try runsInline(target), "\(target)") }
+    for target in ["/v1/jobs", "/v1/jobs?prefix=job", "/v1/jobs?prefix=web&namespace=*", "/v1/evaluations"] {
+      #expect(try !runsInline(target), "\(target)")
+    }
+    try await test.remove()
   }
 
   private struct Seen: Equatable {

@@ -1,0 +1,95 @@
+internal import Codec
+internal import HTTP
+internal import Model
+internal import State
+
+/// Which requests are answered on the thread that read them. Waking a thread of the pool, and being woken by it, takes longer
+/// than a small answer. But that thread also serves other connections: see `HTTPHandling.inline`.
+extension Route {
+  /// Counts the records that an answer is made from. Counting must take no longer in a large state than in a small one.
+  typealias RecordCount = @Sendable (APIRequest, StateReader) -> Int
+
+  enum InlineRule: Sendable {
+    case never
+    /// One small record is read or changed, however large the state is.
+    case always
+    case whileFew(RecordCount)
+  }
+
+  /// So many records are encoded in a fraction of a millisecond.
+  static let mostInlineRecords: Int = 32
+  /// The largest body that is read in no time.
+  private static let mostInlineBodyBytes: Int = 16 << 10
+
+  /// The same route, answered on the thread that read the request.
+  func inline() -> Route {
+    var route: Route = self
+    route.inlineRule = .always
+    return route
+  }
+
+  /// The same route, answered on the thread that read the request while it has few records to read.
+  func inline(counting records: @escaping RecordCount) -> Route {
+    var route: Route = self
+    route.inlineRule = .whileFew(records)
+    return route
+  }
+
+  /// - Parameter state: nil on an agent that is no server.
+  func runsInline(_ request: APIRequest, in state: @autoclosure () -> StateReader?) -> Bool {
+    guard request.http.body.count <= Self.mostInlineBodyBytes else { return false }
+
+    switch inlineRule {
+    case .never: return false
+    case .always: return true
+    case .whileFew(let records):
+      // A blocking query reads a later state than this one, and a filter can take any time for each record.
+      guard request.query["index"] == nil, request.query["filter"] == nil, let state = state() else { return false }
+      return records(request, state) <= Self.mostInlineRecords
+    }
+  }
+}
+
+/// The counts that several routes share. A job's specification counts as one record for each group.
+enum InlineRecords {
+  /// The job that the path names, with its allocations, evaluations and deployments.
+  static func ofJob(_ request: APIRequest, _ state: StateReader) -> Int {
+    let key: JobKey = request.jobKey
+    let groups: Int = state.job(key)?.spec.value.taskGroups.count ?? 0
+    let allocations: Int = state.allocationsByJob[key]?.count ?? 0
+    let evaluations: Int = state.evaluationsByJob[key]?.count ?? 0
+    let deployments: Int = state.deploymentsByJob[key]?.count ?? 0
+    return groups + allocations + evaluations + deployments
+  }
+
+  /// The jobs that have the query's prefix, which the command line looks up before most commands.
+  static func ofJobList(_ request: APIRequest, _ state: StateReader) -> Int {
+    guard let range = request.namespaceRange(JobKey.init) else { return state.jobs.count }
+
+    var groups: Int = 0
+    for (key, job) in state.jobs.from(range.lowerBound) {
+      guard range.contains(key), groups <= Route.mostInlineRecords else { break }
+      groups += max(1, job.spec.value.taskGroups.count)
+    }
+    return groups
+  }
+
+  /// The allocation that the path names, which is shown with its job.
+  static func ofAllocation(_ request: APIRequest, _ state: StateReader) -> Int {
+    Identifier(request.parameter("id")).map { groups(inJobOf: $0, state) } ?? 0
+  }
+
+  /// The allocations of the node that the path names, each with its job.
+  static func onNode(_ request: APIRequest, _ state: StateReader) -> Int {
+    guard let node = Identifier(request.parameter("id")), let allocations = state.allocationsByNode[node] else {
+      return 0
+    }
+    guard allocations.count <= Route.mostInlineRecords else { return allocations.count }
+
+    return allocations.reduce(0) { sum, entry in sum + groups(inJobOf: entry.key, state) }
+  }
+
+  private static func groups(inJobOf allocation: Identifier, _ state: StateReader) -> Int {
+    state.allocation(allocation)?.value.job.value.taskGroups.count ?? 0
+  }
+}
