@@ -226,7 +226,8 @@ import Testing
     let reachable = outcomes.filter { isReached($0.value) && !$0.key.hasPrefix("java-") }.keys.sorted()
     print("isolation: \(place) reaches \(reachable.count) of \(outcomes.count) primitives")
     if cell.user != "root" {
-      #expect(reachable.count <= 10 && Set(reachable).subtracting(Attempts.harmless) == [], "\(place): \(reachable)")
+      let onEveryKernel = Set(reachable).subtracting(Attempts.optionalTransports)
+      #expect(onEveryKernel.count <= 10 && onEveryKernel.isSubset(of: Attempts.harmless), "\(place): \(reachable)")
     }
   }
 

@@ -47,6 +47,10 @@ public enum Attempts {
     "raise-core-size", "connect-host-loopback",
   ]
 
+  /// IP transports besides TCP and UDP, which only some kernels have. Tasks may use them, as on Nomad, and the isolation
+  /// reference lists that among the weak points.
+  public static let optionalTransports: Set<String> = ["socket-sctp", "socket-dccp"]
+
   private static func group(
     _ check: String, _ walls: Set<Wall>, also refusals: Set<String> = [], isNobodys: Bool = false, _ names: String
   ) -> [Attempt] {

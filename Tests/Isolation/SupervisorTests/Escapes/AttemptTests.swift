@@ -58,7 +58,8 @@ import Testing
       // The count of what a task can reach, of all that the probe knows. The host's loopback interface is what a job
       // without a network of its own asked for.
       // Before Linux 6.12 nothing keeps a task on the host's network from its abstract sockets, and its notes say so.
-      let weaker: Set<String> = (Landlock.version ?? 0) < 6 ? ["connect-host-abstract"] : []
+      let unscoped: Set<String> = (Landlock.version ?? 0) < 6 ? ["connect-host-abstract"] : []
+      let weaker = unscoped.union(Attempts.optionalTransports.filter { isReached(openNobody[$0]) })
       for (ids, outcomes) in nobody.sorted(by: { $0.key < $1.key }) {
         let reachable = outcomes.filter { isReached($0.value) }.keys.sorted()
         print("isolation: \(ids) ids: a task reaches \(reachable.count) of \(outcomes.count) primitives: \(reachable)")
