@@ -1,4 +1,4 @@
-# The debug build on the kind of host that most users have: Linux 6.12 with systemd and cgroup v2 alone, in a guest.
+# Serai on the kind of host that most users have: Linux 6.12 with systemd and cgroup v2 alone, in a guest.
 
 V2_ACCEL ?= $(GUEST_ACCEL)
 V2_SECONDS ?= 3600
@@ -43,8 +43,9 @@ V2_PARTS ?= $(V2_ALL_PARTS)
 
 V2_BUNDLE ?= $(TEST_BUNDLE)
 PACKAGES.v2 := $(PACKAGES.integration) $(PACKAGES.cgroups) ibverbs-providers
-V2_PROGRAM_FOLDER = $(abspath $(or $(SERAI_PROGRAMS),$(dir $(V2_BUNDLE))))
-V2_PROGRAMS = $(addprefix $(V2_PROGRAM_FOLDER)/,serai serai-supervisor serai-cni serai-proxy serai-device-test serai-device-nvidia)
+# The optimised programs are much cheaper to emulate than the debug build.
+V2_PROGRAM_FOLDER = $(abspath $(or $(SERAI_PROGRAMS),$(RELEASE_FOLDER)))
+V2_PROGRAMS = $(addprefix $(V2_PROGRAM_FOLDER)/,$(PROGRAM_NAMES))
 V2_FILES = $(V2_BUNDLE) $(V2_PROGRAMS) $(BUILD)/registry Tests docs debian
 v2_selection = $(if $(filter rest,$(1)),--only '$(V2_FILTER)' --skip '$(call any_of,$(V2_NAMED_SUITES))',\
   --only '$(call any_of,$(or $(V2_SUITES.$(1)),$(1)))')
@@ -52,17 +53,18 @@ v2_selection = $(if $(filter rest,$(1)),--only '$(V2_FILTER)' --skip '$(call any
 .PHONY: v2-setup test-v2-run $(V2_TARGETS)
 v2-setup: packages-v2 $(WHOLE_KERNEL) $(BUILD)/registry
 
-test-v2: build-tests ## the tests of drivers, limits, networks, volumes, restarts and isolation in such guests, for each of V2_PARTS; as root
+test-v2: build-tests $(if $(SERAI_PROGRAMS),,release) ## the tests of drivers, limits, networks, volumes, restarts and isolation in such guests, for each of V2_PARTS; as root
 	$(MAKE) test-v2-run
 
 $(V2_TARGETS): test-v2-%:
 	$(MAKE) test-v2 V2_PARTS=$*
 
 # Without building. The RDMA adapter is only in the guest's own network namespace, in which `--alone` runs a suite.
+# The other suites of a target share one process, because each start of the test bundle takes half a minute to emulate.
 test-v2-run: v2-setup
 	@export GUEST_PACKAGES='$(filter-out $(UI_PACKAGES) qemu-%,$(PACKAGES.v2))' GUEST_FILES='$(V2_FILES)'; failed=; \
 	$(foreach part,$(V2_PARTS),$(IN_GUEST) $(WHOLE_KERNEL) '$(HOSTS_FOLDER)/v2-$(part).log' \
 	  env SERAI_PROGRAMS=$(V2_PROGRAM_FOLDER) Tests/Support/QemuGuest/suites.sh \
-	  $(V2_BUNDLE) $(call v2_selection,$(part)) --split $(SPLIT_TARGETS) --alone $(EXCLUSIVE_SUITES) SupervisorTests.LockedMemoryTests \
+	  $(V2_BUNDLE) $(call v2_selection,$(part)) --alone $(EXCLUSIVE_SUITES) SupervisorTests.LockedMemoryTests \
 	  || failed+=' $(part)';) \
 	[ -z "$$failed" ] || { echo "failed:$$failed"; exit 1; }

@@ -118,9 +118,10 @@ def cost_table(title: str, costs: dict[str, Cost], order: str, count: int | None
 class Runner:
     """Starts batches and collects their output."""
 
-    def __init__(self, bundle: str, log: Path) -> None:
+    def __init__(self, bundle: str, log: Path, follows: bool) -> None:
         self.command: list[str] = [bundle, "--testing-library", "swift-testing"]
         self.log: Path = log
+        self.follows: bool = follows
         self.lock: threading.Lock = threading.Lock()
         self.is_stopping: bool = False
         self.failures: list[str] = []
@@ -156,6 +157,7 @@ class Runner:
                     self.command_for(batch, stream.name), stdin=subprocess.DEVNULL, stdout=file, stderr=file
                 )
             events: Events = Events()
+            shown: int = 0
             has_ended: bool = False
             handle: int = os.pidfd_open(process.pid)
             while not has_ended:
@@ -164,6 +166,10 @@ class Runner:
                     os.kill(process.pid, signal.SIGTERM if self.is_stopping else signal.SIGKILL)
                 cpu: float = cpu_seconds(process.pid)
                 events.read(stream.read(), cpu)
+                if self.follows:
+                    # The process writes at the file's position, which must not move.
+                    unseen: int = os.fstat(file.fileno()).st_size - shown
+                    shown += os.write(sys.stdout.fileno(), os.pread(file.fileno(), unseen, shown))
             os.close(handle)
             process.wait()
             file.seek(0)
@@ -183,7 +189,8 @@ class Runner:
         if status == 0 and summary:
             print(f"{cost.wall:6.1f} {cost.cpu:6.1f}  ✔ {batch.name}: {summary[1]} tests", flush=True)
             return
-        print(output, flush=True)
+        if not self.follows:
+            print(output, flush=True)
         self.failures.append(f"{batch.name}: status {status} after {cost.wall:.0f} s")
         # An issue's comment follows it, up to the next event.
         issues: list[str] = re.findall(r"✘[^✘✔◇]{,2000}", output)
@@ -196,7 +203,7 @@ class Runner:
             futures: list[Future[None]] = []
             for batch in batches:
                 samples: list[float] = []
-                while (busy := sum(not future.done() for future in futures)) >= processes:
+                while most > processes and (busy := sum(not future.done() for future in futures)) >= processes:
                     if busy < most and len(samples) >= 10 and sum(samples[-10:]) / 10 > 0.35:
                         break
                     samples.append(spare_share(0.1))
@@ -246,11 +253,12 @@ def main() -> int:
     parser.add_argument("--first", nargs="*", default=[], help="long suites or targets, which should not start last")
     parser.add_argument("--only", default="", help="run only the suites in whose name this pattern is found")
     parser.add_argument("--skip", help="leave out the suites in whose name this pattern is found")
+    parser.add_argument("--follow", action="store_true", help="show the tests' output as it comes; for one process at a time")
     parser.add_argument("--browser", type=shlex.split, help="the command of the browser tests")
     options: argparse.Namespace = parser.parse_args()
 
     started: float = time.monotonic()
-    runner: Runner = Runner(options.bundle, options.log)
+    runner: Runner = Runner(options.bundle, options.log, options.follow)
     signal.signal(signal.SIGINT, runner.stop)
     signal.signal(signal.SIGTERM, runner.stop)
     all_suites: list[str] = runner.suites()
@@ -277,7 +285,7 @@ def main() -> int:
     computing: list[Batch] = [Batch(suite, [suite], is_background=True) for suite in options.computing if suite in suites]
     order: list[str] = [name for name in dict.fromkeys(["browser tests", *options.first, *batches]) if name in batches]
 
-    print("  wall    CPU  in seconds; CPU time includes agents and commands, but not supervisors and tasks")
+    print("  wall    CPU  in seconds; CPU time includes agents and commands, but not supervisors and tasks", flush=True)
     with ThreadPoolExecutor(2) as background:
         computed = background.map(runner.run, computing)
         for suite in (suite for suite in options.alone if suite in suites):
