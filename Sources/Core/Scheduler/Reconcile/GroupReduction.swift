@@ -46,7 +46,8 @@ extension GroupReconciler {
     func rank(_ item: Kept) -> Int {
       switch item.kind {
       case .lost: 0
-      case .migrating: 1
+      // Rule 1: in a voluntary move the instance serves on, and may be the last that does.
+      case .migrating: item.allocation.value.desiredTransition.prepare == true ? 4 : 1
       case .rescheduled: 2
       case .settled: 3
       case .live: 4

@@ -151,6 +151,16 @@ import Testing
     #expect(warnings.map { $0.contains(web.live[0].id.description.prefix(8)) } == (sick == 0 ? [true] : []))
   }
 
+  @Test func aLowerCountSparesAServingInstanceThatIsBeingDrained() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 3))
+    let old = web.live
+    try web.drain(old[0].nodeID)
+    for other in old[1...] { try web.report(other, passes: false) }
+
+    try web.run(ServingCluster.job("a", count: 2))
+    #expect(web.live.map(\.id) == [old[0].id, old[1].id])
+  }
+
   private static func job(_ release: String, count: Int, hasData: Bool) -> Job {
     ServingCluster.job(release, count: count) {
       $0.taskGroups[0].ephemeralDisk = EphemeralDisk()
