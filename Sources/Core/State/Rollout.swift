@@ -7,7 +7,7 @@ public struct Rollout: Record {
   public var candidate: UInt64 = 0
   /// The newest version that had worked; nil if none had.
   public var proven: UInt64?
-  /// How many instances a service had. A lower count keeps them until its canaries are promoted.
+  /// How many instances a service keeps until the candidate's count holds, as it does once its canaries are promoted.
   public var establishedCount: Int = 0
   /// The indexes of a service that were already down, ascending. Their failure says nothing about the candidate.
   public var downIndexes: [Int] = []

@@ -64,8 +64,7 @@ extension GroupReconciler {
     var restored: Int = 0
     if missing > 0, restores, let versions {
       // A higher count waits for the canaries too.
-      let provenCount: Int = versions.proven?.value.group(named: group.name)?.count ?? count
-      let wanted: Int = needsCanaries ? min(count, max(provenCount, rollout.establishedCount)) : count
+      let wanted: Int = needsCanaries ? rollout.establishedCount : count
       let free: [Int] = Array(
         (0..<count + names.count).lazy.filter { !names.contains($0) }.prefix(max(wanted - occupied, 0)))
       restore(free, versions, after: lastOfEachInstance(allocations), into: &decision)

@@ -51,21 +51,20 @@ struct Headcount {
     // Every missing instance is being restored, so each counts unless it fits nowhere.
     let delayed: Int = failures.count { state.evaluation($0.value.followupEvalID)?.value.status == .pending }
 
-    // A count that was raised together with a version that has not started is not wanted yet. But if that version fails, the
-    // added instances are placed with the proven one, and outnumber its count.
-    let runningCount = live.map { $0.value.group?.count ?? 1 }.max() ?? .max
-    desired = min(group.count ?? 1, max(runningCount, presentCount + delayed))
-
-    let queued: Int = state.job(JobKey(job.namespace ?? "default", job.id))?.queued[group.name] ?? 0
-    let unplaceable: Int = max(min(queued, desired - presentCount - delayed), 0)
-    var placeable = desired - unplaceable
-
-    // The instances that a higher count adds wait for the promotion.
-    if state.currentDeployment(ofJob: job.storedKey)?.taskGroups[group.name]?.awaitsPromotion == true {
+    // A higher count holds once its deployment has placed more than canaries. If that fails before, the added instances are
+    // placed with the proven version, and count as they come.
+    let count: Int = group.count ?? 1
+    let progress = state.currentDeployment(ofJob: job.storedKey)?.taskGroups[group.name]
+    if let progress, progress.placedAllocs > 0, !progress.awaitsPromotion {
+      desired = count
+    } else {
       let established = Rollout(of: group, in: job, among: all, state).establishedCount
-      placeable = min(placeable, max(established, presentCount + delayed))
+      desired = min(count, max(established, presentCount + delayed))
     }
-    expected = placeable
+
+    let queued: Int = state.job(job.storedKey)?.queued[group.name] ?? 0
+    let unplaceable: Int = max(min(queued, desired - presentCount - delayed), 0)
+    expected = desired - unplaceable
   }
 }
 

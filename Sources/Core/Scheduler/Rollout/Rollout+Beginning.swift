@@ -24,6 +24,7 @@ extension Rollout {
 
     self.init()
     candidate = job.version ?? 0
+    establishedCount = group.count ?? 1
     guard let stored, job.hasRolloutsToStore(state) else { return }
 
     let versions = stored.versionsSinceLastStop(before: candidate)
@@ -42,8 +43,8 @@ extension Rollout {
 
     if job.runsOnEveryNode {
       leaveOutNodes(among: instances, of: job, after: previous, state)
-    } else {
-      noteInstances(earlier, of: group, state)
+    } else if job.rollingUpdate(of: group) != nil {
+      noteInstances(earlier, of: group, in: job, state)
     }
   }
 
@@ -53,10 +54,17 @@ extension Rollout {
     return instances.allSatisfy { $0.version == version && $0.hasPassedTrial } ? version : nil
   }
 
-  private mutating func noteInstances(_ instances: [StoredAllocation], of group: TaskGroup, _ state: StateReader) {
+  private mutating func noteInstances(
+    _ instances: [StoredAllocation], of group: TaskGroup, in job: Job, _ state: StateReader
+  ) {
     // Nothing stops a failed allocation whose index a lower count has removed, so the counts of the live ones are the limit.
     let limit = instances.filter { !$0.isTerminal }.compactMap(\.group?.count).max() ?? 0
-    establishedCount = min(instances.count, limit)
+    let existing = min(instances.count, limit)
+
+    // An instance that is missing now is restored if both versions want it.
+    let count = group.count ?? 1
+    let provenGroup = proven.flatMap { state.version($0, ofJob: job.storedKey) }?.value.group(named: group.name)
+    establishedCount = max(existing, min(count, provenGroup?.count ?? count))
 
     // Where every instance is down and none is added, their failures are the only evidence that there will be.
     let down = instances.filter { $0.isDown(state) }

@@ -9,7 +9,7 @@ import State
 /// work. The scheduler only has to count those.
 ///
 /// For example, an update of 1,000 instances with `max_parallel = 1` has reached index 500. The scope has the allocations of that
-/// index, of the next two, and of one updated instance. It says that 996 others are available, and on which nodes.
+/// index and of the next two. It says that 997 others are available, and on which nodes.
 ///
 /// A scope never changes a plan. `Scheduler.schedule` asserts that by scheduling small jobs both ways.
 struct EvaluationScope: Sendable {

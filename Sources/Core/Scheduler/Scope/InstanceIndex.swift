@@ -112,10 +112,10 @@ struct InstanceIndex: Sendable {
   }
 
   /// An update takes the lowest indexes first. It needs enough of them for a whole step, and one more for the budget to refuse.
-  /// The budget also reads the count of every version that runs.
   private func shownMembers(of cohort: Cohort, inGroup name: String) -> Int {
-    guard job.value.type == .service, case .running(let version) = cohort else { return 0 }
-    guard version != job.value.version, let group = job.value.group(named: name) else { return 1 }
+    guard job.value.type == .service, case .running(let version) = cohort, version != job.value.version,
+      let group = job.value.group(named: name)
+    else { return 0 }
 
     let step = job.value.rollingUpdate(of: group)?.maxParallel ?? 1
     return max(min(step, group.count ?? 1), 0) + 1
