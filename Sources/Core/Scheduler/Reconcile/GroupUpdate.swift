@@ -84,7 +84,7 @@ extension GroupReconciler {
     guard strategy != nil, let deployment, deployment.isActive else { return false }
     return kept.contains { item in
       item.allocation.value.deploymentID == deployment.id && item.allocation.value.deploymentStatus?.healthy == false
-        && !rollout.downIndexes.contains(item.index)
+        && !rollout.ignoresFailure(ofIndex: item.index, count: count)
     }
   }
 }

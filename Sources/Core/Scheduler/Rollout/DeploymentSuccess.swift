@@ -56,7 +56,9 @@ extension Deployment {
 
     return state.allocations(ofDeployment: id).lazy.map(\.value).contains {
       guard $0.deploymentStatus?.healthy == false, !$0.isStandby, !$0.mayBeTriedAgain else { return false }
-      return $0.isCanary || rollouts[$0.groupName]?.downIndexes.contains(Int($0.nameIndex)) != true
+
+      let count = taskGroups[$0.groupName]?.desiredTotal ?? 0
+      return $0.isCanary || rollouts[$0.groupName]?.ignoresFailure(ofIndex: Int($0.nameIndex), count: count) != true
     }
   }
 
@@ -67,9 +69,12 @@ extension Deployment {
 
     let wanted = state.allocations(ofDeployment: id).map(\.value).filter { !$0.isServerTerminal }
     return taskGroups.allSatisfy { name, group in
-      let down = rollouts[name]?.downIndexes.filter { $0 < group.desiredTotal } ?? []
+      let down = rollouts[name]?.downIndexes ?? []
       let others = wanted.filter { $0.groupName == name && !down.contains(Int($0.nameIndex)) }
-      return Self.availableInstances(among: others, state) + down.count >= group.desiredTotal
+
+      // A lower count may have removed instances that were down, so the sum alone would hide a new failure.
+      let available = Self.availableInstances(among: others, state)
+      return available == Set(others.map(\.nameIndex)).count && available + down.count >= group.desiredTotal
     }
   }
 

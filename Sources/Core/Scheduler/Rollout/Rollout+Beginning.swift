@@ -66,10 +66,14 @@ extension Rollout {
     let provenGroup = proven.flatMap { state.version($0, ofJob: job.storedKey) }?.value.group(named: group.name)
     establishedCount = max(existing, min(count, provenGroup?.count ?? count))
 
-    // Where every instance is down and none is added, their failures are the only evidence that there will be.
-    let down = instances.filter { $0.isDown(state) }
-    guard down.count < max(instances.count, group.count ?? 1) else { return }
-    downIndexes = down.filter { runsProvenTasks($0, state) }.map { Int($0.nameIndex) }.sorted()
+    let down = instances.filter { $0.isDown(state) && runsProvenTasks($0, state) }
+    downIndexes = down.map { Int($0.nameIndex) }.sorted()
+  }
+
+  /// Rule 4: whether the failure of an instance says nothing about the candidate. Where every instance was down and none is
+  /// added, their failures are the only evidence that there will be.
+  func ignoresFailure(ofIndex index: Int, count: Int) -> Bool {
+    downIndexes.contains(index) && downIndexes.count < max(establishedCount, count)
   }
 
   /// Whether no candidate can be the cause of an allocation's failure.

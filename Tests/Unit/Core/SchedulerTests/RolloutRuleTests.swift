@@ -363,6 +363,23 @@ import Testing
     #expect(web.cluster.deployment("web")?.lacksOnlyDownInstances(web.cluster.reader) == addedInstancesWork)
   }
 
+  static let sickIndexes: [(before: [Int], after: [Int], isBlameless: Bool)] = [
+    ([0], [0], true), ([0, 1, 2], [0, 1], true), ([2], [0], false), ([0, 2], [0, 1], false),
+  ]
+
+  @Test(arguments: sickIndexes)
+  func aLowerCountIsBlamedOnlyForNewFailures(before: [Int], after: [Int], isBlameless: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 3))
+    for index in before { try web.report(web.live[index], passes: false) }
+    try web.run(ServingCluster.job("a", count: 2))
+
+    for allocation in web.live {
+      let works = !after.contains(Int(allocation.nameIndex))
+      try web.report(allocation, passes: works, healthy: works)
+    }
+    #expect(web.cluster.deployment("web")?.lacksOnlyDownInstances(web.cluster.reader) == isBlameless)
+  }
+
   @Test func theSameFileTriesAgainOnceTheBadNodeIsDrained() throws {
     let key = JobKey("default", "web")
     var web = try ServingCluster(ServingCluster.job("a", type: .system))
