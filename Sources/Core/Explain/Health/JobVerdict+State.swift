@@ -155,8 +155,17 @@ private struct JobJudge {
       return verdict(.failed, because: reason, of: group)
     }
     if let (group, reason) = reasons.first(where: \.reason.isOfPlacement) {
-      guard dryRun.fitsAfterStops(stored) else { return verdict(.blocked, because: reason, of: group) }
-      return JobVerdict(.pending, "it needs what stopping allocations still hold", waitingFor: reason.code)
+      if dryRun.fitsAfterStops(stored) {
+        return JobVerdict(.pending, "it needs what stopping allocations still hold", waitingFor: reason.code)
+      }
+
+      // Rule 2: a system job that has lost its nodes does not work. One that has none yet may be meant for later ones.
+      var blocked = verdict(.blocked, because: reason, of: group)
+      let closedNodes = reasons.flatMap { $0.reason.shortage?.closedNodes ?? [] }
+      if job.type == .system, closedNodes.contains(where: { [.down, .disconnected].contains($0.value.status) }) {
+        blocked.waitReason = .disconnected
+      }
+      return blocked
     }
     if health.status == .failed { return nil }
 

@@ -58,7 +58,8 @@ struct Monitor {
         if hasFailures { printFailedPlacements(of: evaluation) } else if let verdict { watch.report(verdict) }
 
         // Scripts for Nomad register system jobs before their nodes exist.
-        let awaitsNodes = try type == .system && !hasFailures && client.health(of: job)?.wanted == 0
+        let hasLostNode = verdict?.waitReason == .disconnected
+        let awaitsNodes = try type == .system && !hasFailures && !hasLostNode && client.health(of: job)?.wanted == 0
         return awaitsNodes ? JobExitStatus.succeeded : JobExitStatus.blocked
       }
 

@@ -133,4 +133,17 @@ import Testing
     }
     #expect(outcome(try deployed(job)) == (hasOtherGroup ? .succeeded : .blocked))
   }
+
+  @Test(arguments: [true, false]) func aSystemJobWaitsForANodeThatIsDownOnlyIfItIsFeasible(isFeasible: Bool) throws {
+    var web = try deployed(
+      ServingCluster.job("a", type: .system) { job in
+        if !isFeasible { job.constraints = [makeConstraint("${meta.absent}", "=", "yes")] }
+      })
+    try web.cluster.setStatus(identifier(1), .down)
+    try web.evaluate()
+
+    let verdict = JobVerdict(ofJob: Self.key, web.dryRun)
+    #expect(verdict.outcome == .blocked)
+    #expect(verdict.waitReason == (isFeasible ? .disconnected : .constraints))
+  }
 }
