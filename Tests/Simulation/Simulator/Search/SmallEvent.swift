@@ -105,6 +105,18 @@ extension SmallCluster {
     fail(.unsettled, "allocations come and go without end")
   }
 
+  /// How many instances a service may have. A new count waits for its canaries, so until then the last one before it holds too.
+  private var rightCounts: ClosedRange<Int> {
+    let deployments = state.reader.deployments(ofJob: Self.key).map(\.value)
+    let unpromoted = deployments.filter { $0.taskGroups.values.contains(where: \.hasUnpromotedCanaries) }
+    let held = job?.versions.map(\.spec.value).first { version in
+      !unpromoted.contains { $0.jobVersion == version.version }
+    }
+
+    let heldCount = held?.taskGroups[0].count ?? count
+    return min(count, heldCount)...max(count, heldCount)
+  }
+
   /// After a wait, a job whose programs are sound has reached its goal, or says why not.
   private mutating func checkGoal() {
     guard let job = job?.spec.value else { return }
@@ -116,13 +128,9 @@ extension SmallCluster {
       $0.status == .ready && $0.schedulingEligibility == .eligible
     }
 
-    // A lower count waits for its canaries.
-    let awaitsCanaries = deployment?.taskGroups.values.contains(where: \.hasUnpromotedCanaries) == true
-    let heldCount = self.job?.versions.compactMap(\.spec.value.taskGroups[0].count).max() ?? count
-    let indexes = Set(serving.map(\.nameIndex)).count
     let isComplete =
       job.type == .service
-      ? indexes == count || awaitsCanaries && indexes > count && indexes <= heldCount
+      ? rightCounts.contains(Set(serving.map(\.nameIndex)).count)
       : Set(serving.map(\.nodeID)).isSuperset(of: open.map(\.id))
     let isDone = isComplete && live.allSatisfy { $0.job.value.version == job.version }
     guard !isDone || deployment?.isActive == true, let health else { return }
