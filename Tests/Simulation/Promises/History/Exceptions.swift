@@ -140,14 +140,45 @@ extension ClusterHistory {
     return excuses(
       .forcedMove,
       if: isPastDrainDeadline(allocation, at: time) || wasTarget(allocation, of: [.stopAllocation], by: time))
-      || excuses(.preempted, if: isEvicted)
+      || excuses(.preempted, if: isEvicted && hasPreemptor(allocation))
       || excuses(.restartRequested, if: isRestarted)
       || excuses(.jobStopped, if: wasCommanded([.stop, .purge], allocation, by: time))
       || excuses(.deviceFailed, if: lastRun.map { !deviceFaults(of: $0, by: time).isEmpty } ?? false)
       || excuses(.hostShutdown, if: steps([.shutDown], from: time, to: time).contains { $0.node == node })
-      || excuses(.nodeLost, if: isGivenUp || isDisconnected || wasLost(node, from: time - cluster.latency, to: time))
+      || excuses(.nodeLost, if: (isGivenUp || isDisconnected) && wasNodeSilent(allocation, by: time))
+      || excuses(.nodeLost, if: wasLost(node, from: time - cluster.latency, to: time))
       || excuses(.stopOnClient, if: stopsWithoutServers && wasCutOff(node, from: time, to: time))
       || wasRestored(from: isForgotten ? allocation.placedAfter : recent, to: time)
+  }
+
+  /// The API's word that an allocation was evicted counts only if a job that may preempt it has got its node.
+  private func hasPreemptor(_ victim: AllocationLife) -> Bool {
+    func mayPreempt(_ rival: JobShape) -> Bool {
+      let lead = rival.priority - shape(of: victim.job).priority
+      return lead >= ClusterShape.leastLeadToPreempt && (cluster.preempts || rival.kind == .system)
+    }
+
+    let time = victim.stoppedAt
+    let hasCome = allocations.contains {
+      $0.first.node == victim.first.node && $0.placedAfter <= time && $0.placedBy >= time - cluster.latency
+        && mayPreempt(shape(of: $0.job))
+    }
+    if hasCome { return true }
+
+    let purged = steps([.purge], from: horizon(at: time), to: time).map(\.job)
+    let wasPurged = steps.contains { purged.contains($0.job) && $0.shape.map(mayPreempt) == true }
+    return excuses(.betweenViews, if: wasPurged) || wasRestored(from: victim.placedAfter, to: time)
+  }
+
+  /// The API's word that an allocation is lost or unknown counts only if something has kept its node from being heard.
+  private func wasNodeSilent(_ allocation: AllocationLife, by time: Milliseconds) -> Bool {
+    guard let noticed = allocation.firstTime({ ["lost", "unknown"].contains($0.clientStatus) }) else { return false }
+
+    let node = allocation.first.node
+    let start = horizon(at: noticed)
+    let end = max(noticed, time)
+    return wasCutOff(node, from: start, to: end) || wasClockWrong(on: node, from: start, to: end)
+      || wasRestored(from: start, to: end)
   }
 
   private func isPastDrainDeadline(_ allocation: AllocationLife, at time: Milliseconds) -> Bool {

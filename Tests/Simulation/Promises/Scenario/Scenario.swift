@@ -54,6 +54,9 @@ package struct ClusterShape: Record {
   /// How long news may take from a task to the API, or an order the other way, while nothing is wrong.
   package var latency: Milliseconds = 1_500
 
+  /// By how much a job's priority must exceed that of its victim.
+  package static let leastLeadToPreempt: Int = 10
+
   package init() {}
 
   package mutating func visit<V: FieldVisitor>(_ v: inout V) {

@@ -15,8 +15,6 @@ struct DecisionAudit {
     var judged: [Identifier] = []
   }
 
-  private static let leastLeadToPreempt: Int = 10
-
   /// The instances of system jobs that a rollout has stopped while they served, and that have not been available since.
   /// Each has the program that served. Once that has failed there too, the rollout is no longer to blame.
   private(set) var takenDown: [AuditedInstance: [String: String]] = [:]
@@ -138,7 +136,7 @@ struct DecisionAudit {
       let mayPreempt =
         preemptor.type == .system || state.schedulerConfiguration.preemptionConfig.serviceSchedulerEnabled
       let lead = (preemptor.priority ?? 0) - (old.job.value.priority ?? 0)
-      if mayPreempt, lead >= leastLeadToPreempt { return .preempted }
+      if mayPreempt, lead >= ClusterShape.leastLeadToPreempt { return .preempted }
     }
     if old.job.value.type == .system, state.node(old.nodeID)?.value.drainStrategy != nil { return .forcedMove }
 

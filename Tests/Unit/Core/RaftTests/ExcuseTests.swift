@@ -100,4 +100,43 @@ import Testing
     story.adjust = { $0.nodes[drained].isEligible = false }
     #expect(story.unsettled == (drained == 0 ? [.unsettled] : []))
   }
+
+  static let rivals: [(priority: Int, node: Int, isExcused: Bool)] = [(60, 0, true), (59, 0, false), (60, 1, false)]
+
+  @Test(arguments: rivals) func anEvictionNeedsAPreemptorOnItsNode(priority: Int, node: Int, isExcused: Bool) {
+    let story = Story { $0.kind = .batch }
+    story.start(node: 0)
+
+    var shape = JobShape()
+    shape.revision = 1
+    shape.kind = .system
+    shape.priority = priority
+    story.step(.submit) {
+      $0.job = "b"
+      $0.shape = shape
+    }
+
+    var rival = JobView()
+    rival.id = "b"
+    rival.revision = 1
+    rival.allocations = [AllocationView()]
+    rival.allocations[0].id = "b"
+    rival.allocations[0].node = node
+    story.others = [rival]
+
+    story.job.allocations[0].desiredStatus = "evict"
+    story.task(0, .signalled)
+    #expect(story.broken == (isExcused ? [] : [.workKilled]))
+  }
+
+  @Test(arguments: [0, 1]) func anAllocationIsLostOnlyWithItsNode(cutOff: Int) {
+    let story = Story { $0.kind = .batch }
+    story.start(node: 0)
+    story.step(.cutNetwork, node: cutOff, lasting: 6_000)
+    story.wait(5_000)
+    story.job.allocations[0].clientStatus = "lost"
+    story.wait(5_000)
+    story.task(0, .signalled)
+    #expect(story.broken == (cutOff == 0 ? [] : [.workKilled]))
+  }
 }
