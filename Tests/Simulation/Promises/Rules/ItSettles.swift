@@ -535,11 +535,33 @@ private struct JobGoal {
       }
       return !excuses(.rescheduleDelay, if: last?.clientStatus == "failed")
     }
-    if missing.isEmpty { return isOutdated || !vacant.isEmpty ? unexplained : nil }
+    if vacant.isEmpty { return isOutdated ? abandonedUpdate(of: group, besides: badNode) ?? unexplained : nil }
+    if missing.isEmpty { return unexplained }
     if isHeld(group) {
       return job.health == "healthy" ? broken(.systemJobSkipsNode, "is missing on nodes \(missing)") : nil
     }
     return waiting(despite: missing)
+  }
+
+  /// Once its deployment has succeeded, a system job keeps an earlier version on a node only for a cause.
+  private func abandonedUpdate(of group: Int, besides badNode: Int?) -> Violation? {
+    // `deployment` judges one that runs.
+    guard job.deployment?.status != "running", !isHeld(group) else { return nil }
+
+    let outdated = job.live(of: group).filter { $0.version != job.version && $0.node != badNode }
+    let replaceable = outdated.map(\.node).filter { node in
+      let old = outdated.first { $0.node == node }
+      return history.nodes(fitting: group, of: job, in: view, replacing: old).contains(node)
+    }
+
+    let failed = current(of: group).filter { $0.clientStatus == "failed" }
+    let awaitsRetry = failed.contains { failure in !current(of: group).contains { $0.node == failure.node && $0.isLive }
+    }
+    if excuses(.rescheduleDelay, if: awaitsRetry) || excuses(.budgetUsedUp, if: !job.live(of: group).allSatisfy(serves))
+    {
+      return nil
+    }
+    return waiting(despite: replaceable)
   }
 
   /// What serves is known to, and what does not has a reason.

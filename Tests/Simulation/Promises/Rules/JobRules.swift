@@ -3,7 +3,7 @@ extension ClusterHistory {
   var jobRules: [Violation] {
     [
       brokenConstraints, brokenDistinctions, exceededLimits, exceededTimeLimits, earlyLeaders,
-      runsByInstance.flatMap(earlyReschedules),
+      allocations.compactMap(placementOnClosedNode), runsByInstance.flatMap(earlyReschedules),
     ]
     .flatMap(\.self)
   }
@@ -15,6 +15,16 @@ extension ClusterHistory {
       }
       return time.map { Violation(.constraintBroken, at: $0, "\(allocation) is on a node that its version excludes") }
     }
+  }
+
+  private func placementOnClosedNode(_ new: AllocationLife) -> Violation? {
+    let node = new.first.node
+    let start = new.placedAfter - cluster.latency
+    guard views(from: start, to: new.placedBy).allSatisfy({ $0.node(node)?.isEligible == false }) else { return nil }
+
+    let wasOpened = steps([.makeEligible], from: start, to: new.placedBy).contains { $0.node == node }
+    if excuses(.betweenViews, if: wasOpened) || wasRestored(from: start, to: new.placedBy) { return nil }
+    return Violation(.constraintBroken, at: new.placedBy, "\(new) is placed on a node that is ineligible")
   }
 
   private var brokenDistinctions: [Violation] {

@@ -40,8 +40,12 @@ extension ClusterHistory {
     // A simulation has judged the servers' orders against what they really knew. That leaves what a node does unasked.
     let lastSignal: Milliseconds = runs(of: run.start.allocation).compactMap(\.signalledAt).last { $0 < time } ?? 0
     let isAudited: Bool = auditedStops[run.start.allocation]?.contains { lastSignal <= $0 && $0 <= time } == true
-    if !isAudited, let violation = exceededBudget(by: run, allocation, at: time, leaving: available, in: recent) {
-      return violation
+    if !isAudited {
+      let reliable = hasProvenItself(run, allocation, by: start) ? others.filter { !isOnTrial($0, at: time) } : others
+      let remaining = Set(reliable.map(\.start.allocation)).count
+      if let violation = exceededBudget(by: run, allocation, at: time, leaving: remaining, in: recent) {
+        return violation
+      }
     }
 
     // The quota has to hold for both copies together.
@@ -56,6 +60,24 @@ extension ClusterHistory {
       return Violation(.gapDespiteCanary, at: time, "\(run) is stopped before its replacement serves")
     }
     return nil
+  }
+
+  /// Whether a service's instance had its verdict by this time, and nothing has put that in doubt. Such an instance is given up
+  /// only for others that have served for their `min_healthy_time`.
+  private func hasProvenItself(_ run: Run, _ allocation: AllocationLife, by time: Milliseconds) -> Bool {
+    guard shape(of: run).kind == .service, allocation.firstTime(\.isJudged) ?? Run.never <= time else { return false }
+
+    let followsCrash = runs.contains {
+      $0.start.job == run.start.job && $0.start.group == run.start.group && $0.start.index == run.start.index
+        && $0.outcome == .crashed && $0.endedAt <= run.start.time
+    }
+    let isUpdatedInPlace = allocation.first.version != allocation.last.version
+    return runs(of: run.start.allocation).first === run && !followsCrash && !isUpdatedInPlace
+  }
+
+  /// Whether its allocation is too young to have served for its `min_healthy_time`.
+  private func isOnTrial(_ run: Run, at time: Milliseconds) -> Bool {
+    runs(of: run.start.allocation).first === run && time < run.start.time + JobShape.minHealthyTime
   }
 
   /// The budget as far as it can be seen from outside.

@@ -1,6 +1,8 @@
 /// Promise 7: which version runs.
 extension ClusterHistory {
-  var versions: [Violation] { rejectedVersions + forgottenStableVersions }
+  var versions: [Violation] {
+    rejectedVersions + allocations.compactMap(updateBeforePromotion) + forgottenStableVersions
+  }
 
   /// A version whose canaries were never promoted replaces nothing.
   private var rejectedVersions: [Violation] {
@@ -27,6 +29,27 @@ extension ClusterHistory {
       if excuses(.noOtherVersion, if: wasTakenInPlace || isOnlyOneLeft) { return nil }
       return Violation(.rejectedVersion, at: allocation.placedBy, "\(allocation) has the unpromoted version \(version)")
     }
+  }
+
+  /// While a service's canaries wait for their promotion, an instance of the stable version before them keeps its program.
+  private func updateBeforePromotion(_ new: AllocationLife) -> Violation? {
+    let job = new.job
+    let first = new.first
+    guard shape(of: job).kind == .service, first.version == job.version, !first.isCanary,
+      job.deployment?.unpromotedGroups.contains(first.group) == true,
+      job.deployments.contains(where: { $0.version == job.version - 1 && $0.status == "successful" })
+    else { return nil }
+
+    let earlier = job.allocations(of: first.group).filter {
+      $0.index == first.index && $0.createIndex < first.createIndex && !$0.isCanary && !$0.isStandby
+    }
+    guard
+      earlier.contains(where: { $0.version == job.version - 1 && group(of: $0).release != group(of: first).release }),
+      !excuses(.noOtherVersion, if: earlier.contains { $0.version == job.version }),
+      !wasRestored(from: horizon(at: new.placedAfter), to: new.placedBy)
+    else { return nil }
+
+    return Violation(.rejectedVersion, at: new.placedBy, "\(new) has version \(job.version) before its promotion")
   }
 
   /// `auto_revert` returns to the last version whose deployment was successful.

@@ -349,6 +349,51 @@ import Testing
     #expect(story.history.unsettled.map(\.rule) == (nodes == 3 ? [] : [.falseCompletion]))
   }
 
+  @Test(arguments: [0, 1]) func nothingIsPlacedOnAnIneligibleNode(closed: Int) {
+    let story = Story()
+    story.adjust = { $0.nodes[closed].isEligible = false }
+    story.wait(5_000)
+    story.start(node: 0)
+    #expect(story.broken == (closed == 0 ? [.constraintBroken] : []))
+  }
+
+  @Test(arguments: [true, false]) func anUpdateWaitsForItsPromotion(isPromoted: Bool) {
+    let story = Story { $0.hasCanary = true }
+    story.deploy(version: 0, revision: 0)
+    story.start(node: 0)
+    var stable = story.job.deployments[0]
+    stable.status = "successful"
+
+    story.deploy(version: 1, revision: 1) { $0.groups[0].release = 1 }
+    story.job.deployments[0].unpromotedGroups = isPromoted ? [] : [0]
+    story.job.deployments.insert(stable, at: 0)
+    story.place(node: 1) { $0.createIndex = 1 }
+    #expect(story.broken == (isPromoted ? [] : [.rejectedVersion]))
+  }
+
+  @Test(arguments: [0, 1_000]) func aReplacementCountsOnlyAfterItsMinHealthyTime(delay: Int) {
+    let story = Story { $0.groups[0].count = 2 }
+    story.start(node: 0)
+    story.job.allocations[0].isJudged = true
+    story.place(index: 1, node: 1)
+    story.wait(10_000)
+
+    story.task(1, .started)
+    story.task(1, .beganServing)
+    story.wait(delay)
+    story.task(0, .signalled)
+    #expect(story.broken == (delay == 0 ? [.outage] : []))
+  }
+
+  @Test(arguments: ["successful", "failed"]) func aSystemJobsUpdateReachesEveryNode(status: String) {
+    let story = Story { $0.kind = .system }
+    story.start(node: 0)
+    story.deploy(version: 1, revision: 1)
+    for node in 1..<3 { story.start(node: node) }
+    story.job.deployments[0].status = status
+    #expect(story.unsettled == (status == "successful" ? [.fitsButWaits] : []))
+  }
+
   static let lastWords: [(String, [Rule])] = [
     ("", []), ("something is wrong", [.noAdvice]), ("run a new version of the job", [.adviceFails]),
   ]

@@ -48,9 +48,10 @@ final class Story {
     return history.unsettled.map(\.rule)
   }
 
-  func deploy(version: Int, revision: Int) {
+  func deploy(version: Int, revision: Int, _ change: (inout JobShape) -> Void = { _ in }) {
     var shape = history.shape(of: job)
     shape.revision = revision
+    change(&shape)
     step(.submit) { $0.shape = shape }
 
     var deployment = DeploymentView()
