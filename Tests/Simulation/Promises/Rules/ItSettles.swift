@@ -8,7 +8,8 @@ extension ClusterHistory {
       Violation(.unsettled, at: view.time, "node \($0.number) is \($0.isDraining ? "still draining" : $0.status)")
     }
     let jobs: [Violation] = view.jobs.compactMap { JobGoal(history: self, view: view, job: $0).violation }
-    return nodes + view.nodes.compactMap { leftovers(ofDrained: $0, in: view) } + unknownRuns(in: view) + jobs
+    let drains: [Violation] = view.nodes.compactMap { leftovers(ofDrained: $0, in: view) }
+    return nodes + drains + unknownRuns(in: view) + jobs + recentReplacements(in: view)
   }
 
   /// A reason that has gone proves nothing: the services and system jobs whose advice was followed must reach their goals.
@@ -48,6 +49,16 @@ extension ClusterHistory {
     return Violation(.unsettled, at: view.time, "node \(node.number) is drained, but runs \(left.id.prefix(8))")
   }
 
+  /// A job that is replaced in a loop looks settled between two replacements. So none may have happened for a while.
+  private func recentReplacements(in view: ClusterView) -> [Violation] {
+    runs.compactMap { run in
+      guard let time = run.signalledAt, time > view.time - JobGoal.transition, run.served(from: time, to: time),
+        let life = allocation(of: run), !shape(of: life.job).isBatch, !wasForcedToStop(life, at: time)
+      else { return nil }
+      return Violation(.unsettled, at: time, "\(run) is still being replaced")
+    }
+  }
+
   private func unknownRuns(in view: ClusterView) -> [Violation] {
     runs.filter { $0.endedAt > view.time && $0.start.time < view.time - cluster.latency }.compactMap { run in
       let known: AllocationView? = view.job(run.start.job)?.live.first { $0.id == run.start.allocation }
@@ -64,7 +75,7 @@ private struct JobGoal {
   let job: JobView
 
   /// Longer than any start, restart delay or stop of a generated job.
-  private static let transition: Milliseconds = 10_000
+  static let transition: Milliseconds = 10_000
 
   private var shape: JobShape { history.shape(of: job) }
   private var groups: [Int] { job.groups.map(\.number) }

@@ -394,6 +394,16 @@ import Testing
     #expect(story.unsettled == (status == "successful" ? [.fitsButWaits] : []))
   }
 
+  @Test(arguments: [2_000, 10_000]) func aJobHasSettledOnlyAWhileAfterItsLastReplacement(calm: Int) {
+    let story = Story()
+    story.start(node: 0)
+    story.task(0, .signalled)
+    story.end(0, .killed)
+    story.start(node: 1)
+    story.wait(calm)
+    #expect(story.unsettled == (calm == 2_000 ? [.unsettled] : []))
+  }
+
   static let lastWords: [(String, [Rule])] = [
     ("", []), ("something is wrong", [.noAdvice]), ("run a new version of the job", [.adviceFails]),
   ]
