@@ -10,10 +10,10 @@ struct Theme {
 
   /// For how long operations begin.
   static let duration: Milliseconds = 20_000
-  /// The seeds that end in this digit have a theme.
-  private static let lastDigit: UInt64 = 3
+  /// The seeds that end in these digits have a theme.
+  private static let byLastDigit: [UInt64: [Theme]] = [3: ofPlacement, 5: ofRecovery]
 
-  private static let all: [Theme] = [
+  private static let ofPlacement: [Theme] = [
     Theme(nodes: 1, mostJobs: 1, features: [.service, .overlap, .canary, .drain, .slowStop, .update]),
     Theme(nodes: 1, mostJobs: 1, features: [.service, .restart, .crash, .crashLoop, .staticPort, .update]),
     Theme(nodes: 2, mostJobs: 1, features: [.service, .severalGroups, .distinct, .inPlaceUpdate, .failingCheck]),
@@ -25,9 +25,17 @@ struct Theme {
     Theme(nodes: 2, mostJobs: 3, features: [.service, .sysbatch, .dispatch, .scarcity, .preemption, .join]),
   ]
 
-  /// Returns the theme of every tenth seed. The themes take turns.
+  private static let ofRecovery: [Theme] = [
+    Theme(nodes: 2, mostJobs: 1, features: [.service, .crash, .limitedReschedule, .update]),
+    Theme(nodes: 2, mostJobs: 1, features: [.system, .untidyStart, .restart, .update]),
+    Theme(nodes: 2, mostJobs: 1, features: [.service, .untidyStart, .template, .autoRevert]),
+    Theme(nodes: 1, mostJobs: 1, features: [.service, .template, .autoRevert, .allocationStop]),
+    Theme(nodes: 2, mostJobs: 4, features: [.service, .scarcity, .preemption, .disconnect, .partition]),
+  ]
+
+  /// Returns the theme of every fifth seed. The themes take turns.
   static func of(seed: UInt64) -> Theme? {
-    seed % 10 == lastDigit ? all[Int(seed / 10 % UInt64(all.count))] : nil
+    byLastDigit[seed % 10].map { $0[Int(seed / 10 % UInt64($0.count))] }
   }
 }
 
