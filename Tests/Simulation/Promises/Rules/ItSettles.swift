@@ -8,7 +8,8 @@ extension ClusterHistory {
       Violation(.unsettled, at: view.time, "node \($0.number) is \($0.isDraining ? "still draining" : $0.status)")
     }
     let jobs: [Violation] = view.jobs.compactMap { JobGoal(history: self, view: view, job: $0).violation }
-    return nodes + view.nodes.compactMap { leftovers(ofDrained: $0, in: view) } + unknownRuns(in: view) + jobs
+    let drains: [Violation] = view.nodes.compactMap { leftovers(ofDrained: $0, in: view) }
+    return nodes + drains + unknownRuns(in: view) + jobs + recentReplacements(in: view)
   }
 
   /// A reason that has gone proves nothing: the services and system jobs whose advice was followed must reach their goals.
@@ -48,6 +49,16 @@ extension ClusterHistory {
     return Violation(.unsettled, at: view.time, "node \(node.number) is drained, but runs \(left.id.prefix(8))")
   }
 
+  /// A job that is replaced in a loop looks settled between two replacements. So none may have happened for a while.
+  private func recentReplacements(in view: ClusterView) -> [Violation] {
+    runs.compactMap { run in
+      guard let time = run.signalledAt, time > view.time - JobGoal.transition, run.served(from: time, to: time),
+        let life = allocation(of: run), !shape(of: life.job).isBatch, !wasForcedToStop(life, at: time)
+      else { return nil }
+      return Violation(.unsettled, at: time, "\(run) is still being replaced")
+    }
+  }
+
   private func unknownRuns(in view: ClusterView) -> [Violation] {
     runs.filter { $0.endedAt > view.time && $0.start.time < view.time - cluster.latency }.compactMap { run in
       let known: AllocationView? = view.job(run.start.job)?.live.first { $0.id == run.start.allocation }
@@ -64,7 +75,7 @@ private struct JobGoal {
   let job: JobView
 
   /// Longer than any start, restart delay or stop of a generated job.
-  private static let transition: Milliseconds = 10_000
+  static let transition: Milliseconds = 10_000
 
   private var shape: JobShape { history.shape(of: job) }
   private var groups: [Int] { job.groups.map(\.number) }
@@ -535,11 +546,33 @@ private struct JobGoal {
       }
       return !excuses(.rescheduleDelay, if: last?.clientStatus == "failed")
     }
-    if missing.isEmpty { return isOutdated || !vacant.isEmpty ? unexplained : nil }
+    if vacant.isEmpty { return isOutdated ? abandonedUpdate(of: group, besides: badNode) ?? unexplained : nil }
+    if missing.isEmpty { return unexplained }
     if isHeld(group) {
       return job.health == "healthy" ? broken(.systemJobSkipsNode, "is missing on nodes \(missing)") : nil
     }
     return waiting(despite: missing)
+  }
+
+  /// Once its deployment has succeeded, a system job keeps an earlier version on a node only for a cause.
+  private func abandonedUpdate(of group: Int, besides badNode: Int?) -> Violation? {
+    // `deployment` judges one that runs.
+    guard job.deployment?.status != "running", !isHeld(group) else { return nil }
+
+    let outdated = job.live(of: group).filter { $0.version != job.version && $0.node != badNode }
+    let replaceable = outdated.map(\.node).filter { node in
+      let old = outdated.first { $0.node == node }
+      return history.nodes(fitting: group, of: job, in: view, replacing: old).contains(node)
+    }
+
+    let failed = current(of: group).filter { $0.clientStatus == "failed" }
+    let awaitsRetry = failed.contains { failure in !current(of: group).contains { $0.node == failure.node && $0.isLive }
+    }
+    if excuses(.rescheduleDelay, if: awaitsRetry) || excuses(.budgetUsedUp, if: !job.live(of: group).allSatisfy(serves))
+    {
+      return nil
+    }
+    return waiting(despite: replaceable)
   }
 
   /// What serves is known to, and what does not has a reason.

@@ -32,6 +32,19 @@ import Testing
     #expect(web.releases == (isPromoted ? ["b"] : ["a", "a", "a"]))
   }
 
+  /// The count is 3 in the proven version, 1 in a scaling that is cut short, and then 2.
+  @Test func theBudgetCountsEveryInstanceThatIsRestoredBeforeAPromotion() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 3))
+    try web.run(ServingCluster.job("a", count: 1))
+    try web.run(ServingCluster.job("b", count: 2) { $0.update?.canary = 1 })
+    #expect(web.stored?.rollouts["web"]?.establishedCount == 2)
+
+    let job = try #require(web.stored).spec.value
+    let remaining = web.live.filter { $0.version == 1 }.map { Shared($0) }
+    let headcount = Headcount(of: job.taskGroups[0], in: job, remaining, starting: 0, omitted: 0, web.cluster.reader)
+    #expect(remaining.count == 1 && headcount.desired == 2)
+  }
+
   @Test(arguments: [true, false]) func onlyACanaryThatServesCanBePromoted(serves: Bool) throws {
     var web = try ServingCluster(ServingCluster.job("a"))
     try web.run(ServingCluster.job("b") { $0.update?.canary = 1 })
@@ -149,6 +162,16 @@ import Testing
 
     let warnings = ServingCluster.job("a", count: 1).outageWarnings(in: web.cluster.reader)
     #expect(warnings.map { $0.contains(web.live[0].id.description.prefix(8)) } == (sick == 0 ? [true] : []))
+  }
+
+  @Test func aLowerCountSparesAServingInstanceThatIsBeingDrained() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 3))
+    let old = web.live
+    try web.drain(old[0].nodeID)
+    for other in old[1...] { try web.report(other, passes: false) }
+
+    try web.run(ServingCluster.job("a", count: 2))
+    #expect(web.live.map(\.id) == [old[0].id, old[1].id])
   }
 
   private static func job(_ release: String, count: Int, hasData: Bool) -> Job {
@@ -338,6 +361,23 @@ import Testing
     }
     #expect(web.live.count == 4)
     #expect(web.cluster.deployment("web")?.lacksOnlyDownInstances(web.cluster.reader) == addedInstancesWork)
+  }
+
+  static let sickIndexes: [(before: [Int], after: [Int], isBlameless: Bool)] = [
+    ([0], [0], true), ([0, 1, 2], [0, 1], true), ([2], [0], false), ([0, 2], [0, 1], false),
+  ]
+
+  @Test(arguments: sickIndexes)
+  func aLowerCountIsBlamedOnlyForNewFailures(before: [Int], after: [Int], isBlameless: Bool) throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 3))
+    for index in before { try web.report(web.live[index], passes: false) }
+    try web.run(ServingCluster.job("a", count: 2))
+
+    for allocation in web.live {
+      let works = !after.contains(Int(allocation.nameIndex))
+      try web.report(allocation, passes: works, healthy: works)
+    }
+    #expect(web.cluster.deployment("web")?.lacksOnlyDownInstances(web.cluster.reader) == isBlameless)
   }
 
   @Test func theSameFileTriesAgainOnceTheBadNodeIsDrained() throws {
