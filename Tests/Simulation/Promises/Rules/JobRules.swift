@@ -100,10 +100,12 @@ extension ClusterHistory {
 
   private func earlyReschedules(_ runs: [Run]) -> [Violation] {
     runs.enumerated().compactMap { position, failed in
-      // A canary bears the name of another instance, and has a release of its own.
-      guard let next = runs[(position + 1)...].first(where: { $0.start.release == failed.start.release }) else {
-        return nil
+      // A canary bears the name of another instance, and has a release of its own. A second copy may have given way long ago.
+      let successor = runs[(position + 1)...].first {
+        $0.start.release == failed.start.release && $0.signalledAt ?? Run.never >= failed.endedAt
       }
+      guard let next = successor else { return nil }
+
       let shape: JobShape = shape(of: failed)
       let time: Milliseconds = next.start.time
       guard failed.outcome == .crashed, !shape.isOnEveryNode, let old = allocation(of: failed),
