@@ -132,11 +132,9 @@ struct GroupReconciler {
     }
   }
 
-  /// By index, without canaries.
+  /// By index, the newest allocation that has held the instance.
   func lastOfEachInstance(_ allocations: [Shared<StoredAllocation>]) -> [Int: Shared<StoredAllocation>] {
-    let own: [Shared<StoredAllocation>] = allocations.filter {
-      $0.value.job.value.createIndex == job.createIndex && $0.value.deploymentStatus?.canary != true
-    }
+    let own: [Shared<StoredAllocation>] = allocations.filter { $0.value.holdsInstance(of: job) }
     return Dictionary(own.map { (Int($0.value.nameIndex), $0) }) { isOlder($0.value, $1.value) ? $1 : $0 }
   }
 }

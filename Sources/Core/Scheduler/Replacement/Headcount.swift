@@ -21,9 +21,7 @@ struct Headcount {
     of group: TaskGroup, in job: Job, _ all: [Shared<StoredAllocation>], starting: Int, omitted: Int,
     _ state: StateReader
   ) {
-    let own: [Shared<StoredAllocation>] = all.filter {
-      !$0.value.isTerminal && !$0.value.isStandby && $0.value.job.value.createIndex == job.createIndex
-    }
+    let own: [Shared<StoredAllocation>] = all.filter { !$0.value.isTerminal && $0.value.holdsInstance(of: job) }
 
     if job.runsOnEveryNode {
       // It can do nothing about a node that is gone, or on which the group was down before.
@@ -38,8 +36,7 @@ struct Headcount {
       return
     }
 
-    // A canary runs beside the count.
-    live = own.filter { $0.value.deploymentStatus?.canary != true }
+    live = own
     let present: Set<Instance> = Set(live.map { Instance($0.value) })
     let presentCount = present.count + omitted
 

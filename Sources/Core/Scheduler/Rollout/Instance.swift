@@ -2,13 +2,14 @@ import Codec
 import Model
 import State
 
+// Several allocations can bear the name of one instance at a time: an original on a silent node, its replacement, a standby for the
+// update of that replacement, and a canary. The plans store each one's part in the allocation itself: `isStandby`, the canary's
+// mark, and the reason for a stop. `StoredAllocation.holdsInstance` reads those decisions, so the newest is not taken for the last.
+
 extension Instance {
-  /// Returns the newest allocation of each instance, or the newest that is still to run if there is one. Standbys and a service's
-  /// canaries hold no instance.
+  /// Returns the last allocation that has held each instance, or the newest that is still to run if there is one.
   static func lastAllocations(of job: Job, among all: [Shared<StoredAllocation>]) -> [StoredAllocation] {
-    let holders = all.sorted(by: NodePass.newestFirst).map(\.value).filter {
-      $0.job.value.createIndex == job.createIndex && !$0.isStandby && (job.runsOnEveryNode || !$0.isCanary)
-    }
+    let holders = all.sorted(by: NodePass.newestFirst).map(\.value).filter { $0.holdsInstance(of: job) }
 
     var seen: Set<Instance> = []
     return (holders.filter { !$0.isTerminal } + holders.filter(\.isTerminal)).filter {
@@ -23,6 +24,13 @@ extension StoredAllocation {
 
   /// A promotion clears the mark.
   var isCanary: Bool { deploymentStatus?.canary == true }
+
+  /// Whether it runs one of the job's instances, or did so until it ended. A standby and a service's canary have yet to take
+  /// their instance over, and a copy that gave way to its original has handed it back.
+  func holdsInstance(of job: Job) -> Bool {
+    guard self.job.value.createIndex == job.createIndex, !isStandby else { return false }
+    return job.runsOnEveryNode || !isCanary && stopReason != .originalKept
+  }
 
   var healthyDeadline: Nanoseconds { group?.update?.healthyDeadline ?? .minutes(5) }
 

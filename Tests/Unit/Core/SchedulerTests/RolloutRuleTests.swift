@@ -325,6 +325,34 @@ import Testing
     #expect(web.live.map(\.id) == [copyServes ? copy.id : original.id])
   }
 
+  @Test func aCopyThatGaveWayDoesNotHideTheFailureOfItsOriginal() throws {
+    func job(_ release: String) -> Job {
+      ServingCluster.job(release, count: 1) {
+        $0.update?.canary = 1
+        $0.taskGroups[0].disconnect = DisconnectStrategy()
+        $0.taskGroups[0].disconnect?.lostAfter = .minutes(10)
+      }
+    }
+    var web = try ServingCluster(job("a"))
+    let original = web.live[0]
+    try web.cluster.setStatus(original.nodeID, .disconnected)
+    try web.evaluate()
+    try web.cluster.setStatus(original.nodeID, .ready)
+    try web.report(original, healthy: true)
+    try web.settle()
+    try #require(web.cluster.allocations("web").contains { $0.stopReason == .originalKept })
+
+    try web.run(job("b"))
+    try web.cluster.report(original.id, .failed, healthy: true)
+    #expect(try web.evaluate().waits["web"].contains { $0.code == .delay })
+    #expect(web.releases == ["b"])
+
+    web.cluster.now = web.cluster.now + .minutes(2)
+    try web.evaluate()
+    let restored = try #require(web.live.first { !$0.isCanary })
+    #expect(restored.previousAllocation == original.id && restored.nodeID != original.nodeID)
+  }
+
   @Test func aRenamedGroupGetsAWarning() throws {
     let web = try ServingCluster(ServingCluster.job("a"))
     let renamed = ServingCluster.job("a") { $0.taskGroups[0].name = "front" }
