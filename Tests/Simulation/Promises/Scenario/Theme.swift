@@ -31,6 +31,7 @@ struct Theme {
     Theme(nodes: 2, mostJobs: 1, features: [.service, .untidyStart, .template, .autoRevert]),
     Theme(nodes: 1, mostJobs: 1, features: [.service, .template, .autoRevert, .allocationStop]),
     Theme(nodes: 2, mostJobs: 4, features: [.service, .scarcity, .preemption, .disconnect, .partition]),
+    Theme(nodes: 2, mostJobs: 1, features: [.service, .disconnect, .partition, .canary, .update, .crash]),
   ]
 
   /// Returns the theme of every fifth seed. The themes take turns.
