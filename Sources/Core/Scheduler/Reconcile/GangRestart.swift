@@ -123,6 +123,10 @@ extension JobReconciler {
   /// Lost, preempted, drained or stopped by a user.
   private func isDisplaced(_ member: StoredAllocation) -> Bool {
     if member.endCause?.concludesBatchWork == true, !member.isServerTerminal { return false }
+
+    // A node that returns may report a failure, which was the effect of its absence.
+    if member.stopReason == .nodeLost || member.stopReason == .nodeGone { return true }
+
     let transition: DesiredTransition = member.desiredTransition
     return member.wasInterrupted || member.desiredStatus == .evict || loss(of: member) != nil
       || transition.migrate == true || transition.reschedule == true || transition.migrateDisablePlacement == true

@@ -110,6 +110,22 @@ import Testing
     #expect(cluster.started == Array(repeating: "train", count: 4))
   }
 
+  @Test func aLostMemberThatReportsAFailureLaterUsesNoAttempt() throws {
+    var cluster = PlayedCluster.batch(nodes: 2)
+    try cluster.submit(training("gang = true\nreschedule { attempts = 0 }"))
+    cluster.run(for: .seconds(10))
+    let members = cluster.running("train")
+    cluster.disconnect(members[0].nodeID)
+    for member in members { cluster.end(member.id, on: member.nodeID, failed: true) }
+    cluster.run(for: .minutes(2))
+
+    // The gang is still queued when the report arrives.
+    try cluster.submit(work("urgent", slots: 4, job: "priority = 90"))
+    cluster.reconnect(members[0].nodeID)
+    cluster.run(for: .minutes(5))
+    #expect(cluster.running("train").count == 2)
+  }
+
   @Test func aFailureThatALostNodeCausedFailsNothing() throws {
     var cluster = try running(training("gang = true\nreschedule { attempts = 0 }", seconds: 100))
     try cluster.submit(work("next", job: after("job", "train")))
