@@ -29,7 +29,11 @@ extension StoredAllocation {
   /// their instance over, and a copy that gave way to its original has handed it back.
   func holdsInstance(of job: Job) -> Bool {
     guard self.job.value.createIndex == job.createIndex, !isStandby else { return false }
-    return job.runsOnEveryNode || !isCanary && stopReason != .originalKept
+    if job.runsOnEveryNode { return true }
+
+    // A promoted canary displaces an allocation without becoming its successor, and may be the older of the two.
+    let gaveWayToCanary = stopReason == .updated && nextAllocation.isNone
+    return !isCanary && stopReason != .originalKept && !gaveWayToCanary
   }
 
   var healthyDeadline: Nanoseconds { group?.update?.healthyDeadline ?? .minutes(5) }
