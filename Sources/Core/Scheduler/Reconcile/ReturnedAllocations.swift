@@ -14,7 +14,8 @@ extension GroupReconciler {
       if isHalted, isCurrent(allocation), !isCurrent(original), allocation.isDown(state) { return true }
 
       guard case .live = copy.kind, isOlder(original, allocation) else { return false }
-      return allocation.deploymentStatus?.healthy != true && !allocation.mayServe(state)
+      return allocation.deploymentStatus?.healthy != true
+        && !Availability(of: allocation, ignoresChecks: false, state).serves
     }
 
     let copies = Dictionary(grouping: kept, by: \.index)
