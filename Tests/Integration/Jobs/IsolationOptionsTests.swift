@@ -123,21 +123,21 @@ import Testing
           $0.contains("type=1326") && $0.contains("comm=\"\(name)\"")
         }
       }
-      func refuse(_ letter: String, _ job: String, _ config: String) async throws {
+      // The kernel prints ten records in five seconds. Where journald turns auditing on, a task's start uses them all.
+      // So both tasks go on being refused.
+      func refuse(_ letter: String, _ id: String, _ config: String) async throws {
         let script = """
           cp /usr/bin/unshare /local/\(letter)\(name)
-          for i in 1 2 3; do /local/\(letter)\(name) -m true; sleep 0.2; done; true
+          while true; do /local/\(letter)\(name) -m true || echo refused; sleep 0.2; done
           """
-        _ = try await output(agent, job, script: script, config: config)
+        try await agent.submit(id, job(id, script: script, config: config))
+        let running = try await agent.allocation(of: id, being: "running")
+        try await until("\(id) is refused") { try await agent.log(running, id).contains("refused") }
       }
+
       try await refuse("q", "quiet", "")
-      var attempts = 0
-      // Again and again: the kernel drops records that come in a crowd, and those of others have just been one.
-      try await until("the refused call is in the log") {
-        attempts += 1
-        try await refuse("l", "logged-\(attempts)", "seccomp_log = true")
-        return try await records(of: "l" + name)
-      }
+      try await refuse("l", "logged", "seccomp_log = true")
+      try await until("the refused call is in the log") { try await records(of: "l" + name) }
       #expect(try await !records(of: "q" + name))
     }
   }

@@ -13,11 +13,11 @@ import tempfile
 from glob import glob
 from pathlib import Path
 
-# The packages' scripts have made these, so dpkg does not list them.
+# The packages' scripts or the host's administrator have made these, so dpkg does not list them.
 GENERATED: list[str] = [
     "/bin", "/sbin", "/lib", "/lib64", "/var/run", "/etc/passwd", "/etc/group", "/etc/nsswitch.conf", "/etc/ld.so.cache",
     "/etc/alternatives/*", "/etc/ssl/certs/ca-certificates.crt", "/etc/java-*/*.cfg", "/usr/lib/python3.*/**/*.pyc",
-    "/usr/lib/jvm/*/lib/server/classes.jsa",
+    "/usr/lib/jvm/*/lib/server/classes.jsa", "/usr/lib/ssl/*.cnf",
 ]
 UNNEEDED: tuple[str, ...] = ("/usr/share/doc/", "/usr/share/man/", "/usr/share/locale/", "/usr/share/info/")
 DISK_SIZE: str = "24G"

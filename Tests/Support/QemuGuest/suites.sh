@@ -13,4 +13,5 @@ rdma link add rxe0 type rxe netdev roce
 # Process numbers far from those of a task's own pid namespace, as on a machine that has been up for a while.
 echo 20000 >/proc/sys/kernel/ns_last_pid
 
-SERAI_SOFT_ROCE=1 SERAI_PROJECT_QUOTAS=1 exec Tests/Support/run-tests.py --log /var/log/tests.log --processes 1 --follow "$@"
+# As in CI, a test that is skipped fails the run: a guest that lacks a program must not pass.
+CI=true SERAI_SOFT_ROCE=1 SERAI_PROJECT_QUOTAS=1 exec Tests/Support/run-tests.py --log /var/log/tests.log --processes 1 --follow "$@"
