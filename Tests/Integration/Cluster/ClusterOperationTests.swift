@@ -66,6 +66,28 @@ import Testing
     }
   }
 
+  @Test func aTransferToTheLeaderSucceeds() async throws {
+    try await ServerGroup.ofThree { _, _, leader, other in
+      try await other.succeeds("operator", "raft", "transfer-leadership", "-peer-address", leader.rpcAddress)
+    }
+  }
+
+  @Test func aTransferSucceedsOnlyForTheServerThatItNames() async throws {
+    try await ServerGroup.ofThree { _, group, leader, gone in
+      let heir = try #require(group.others(than: leader).first { $0 !== gone })
+      let path = "/v1/operator/raft/transfer-leadership?address="
+      try await gone.kill()
+
+      async let impossible = leader.request(.put, path + gone.rpcAddress)
+      try await until("the other server leads", orSay: { group.logs }) {
+        try await leader.request(.put, path + heir.rpcAddress).status == .ok
+      }
+
+      let answer = try await impossible
+      #expect(answer.status != .ok, "\(answer)")
+    }
+  }
+
   /// An agent that is stopped in order leaves nobody waiting for an election: every write through another server is made.
   @Test func aLeaderThatIsStoppedHandsItsOfficeOn() async throws {
     try await Scratch.with { scratch in

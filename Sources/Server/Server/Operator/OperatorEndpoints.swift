@@ -25,7 +25,7 @@ public struct OperatorEndpoints: Subsystem {
       // Only the others know it as one that may come back, and in which of its lives it was taken out.
       let heir = try await transferLeadership(id: nil, address: nil)
       throw ServerError(
-        .notLeader, "No cluster leader: leadership was transferred to \(name(of: heir)), which will remove this server")
+        .notLeader, "leadership was transferred to \(name(of: heir)), but this server is not removed yet: try again")
     }
     try await retried(since: began, until: deadline) { core throws(ServerError) in
       try core.removeMember(member, since: began)
@@ -63,7 +63,7 @@ public struct OperatorEndpoints: Subsystem {
   ) async throws(ServerError) -> Identifier {
     let target = id == nil && address == nil ? nil : try member(id: id, address: address)
     if let target {
-      guard target != self.id else { throw ServerError(.invalid, "\(name(of: target)) leads already") }
+      if target == self.id, raftStatus.leader == target { return target }
       guard raftStatus.peers.contains(where: { $0.id == target && $0.isVoter }) else {
         throw ServerError(
           .invalid,
@@ -77,7 +77,13 @@ public struct OperatorEndpoints: Subsystem {
     var retry: LeaderRetry = retry(until: .now + requestTimeout)
     while true {
       let raftStatus = raftStatus
-      if let leader = raftStatus.leader, leader != self.id { return leader }
+      if let leader = raftStatus.leader, leader != self.id {
+        guard let target, target != leader else { return leader }
+
+        // This kind of error has the request repeated on the new leader.
+        throw ServerError(
+          .notLeader, "\(name(of: leader)) has become the leader instead of \(name(of: target)): try again")
+      }
       // It may have lost leadership since it was looked at: then somebody is just taking over.
       if raftStatus.leader == self.id, await !core.isHandingOver, self.raftStatus.leader == self.id {
         guard offersLeft > 0 else { break }
