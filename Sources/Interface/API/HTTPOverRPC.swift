@@ -2,6 +2,7 @@ internal import Codec
 internal import HTTP
 internal import Locks
 internal import Model
+internal import Server
 public import Transport
 
 /// Requests of the API handed from one agent to another over a stream of the RPC transport.
@@ -145,6 +146,7 @@ public enum HTTPOverRPC {
       await api.context.audit?.recordRefusal(of: refused, .text(error.message, status: .forbidden))
       throw error
     }
+    try api.context.server?.regions.requireMembership(toAnswer: request.connection)
     var headers = HTTPHeaders()
     for header in message.headers { headers.append(header.name, header.value) }
     let head = HTTPRequest(

@@ -156,7 +156,8 @@ struct RPCMethod: Sendable {
     _ answer: @escaping @Sendable (Server, Request, _ region: String) async throws -> Response
   ) -> RPCMethod {
     call(by: .federatedServer, reading: Request.self) { server, request, _ in
-      try await encoded { try await answer(server, request.decoded(), request.connection.peer?.region ?? "") }
+      try server.regions.requireMembership(toAnswer: request.connection)
+      return try await encoded { try await answer(server, request.decoded(), request.connection.peer?.region ?? "") }
     }
   }
 

@@ -19,8 +19,8 @@ final class RegionLinks: Sendable {
     var connections: [String: RPCConnection] = [:]
     /// The server that is asked, until it fails.
     var chosen: String?
-    /// The server that failed last.
-    var avoided: String?
+    /// The servers that have failed a request, the most recent last.
+    var avoided: [String] = []
     /// The attempt to connect that everybody waits for.
     var attempt: Task<Result<RPCConnection, RPCError>, Never>?
     var failure: (error: RPCError, until: ContinuousClock.Instant)?
@@ -62,14 +62,19 @@ final class RegionLinks: Sendable {
   func avoid(_ connection: RPCConnection, in region: String) {
     links.withLock { links in
       guard let chosen = links[region]?.chosen, links[region]?.connections[chosen] === connection else { return }
-      links[region]?.avoided = chosen
+      links[region]?.avoided.removeAll { $0 == chosen }
+      links[region]?.avoided.append(chosen)
       links[region]?.chosen = nil
     }
   }
 
   private func choose(among servers: [ServerMember], in region: String) async -> Result<RPCConnection, RPCError> {
-    let avoided: String? = links.withLock { $0[region]?.avoided }
-    let order: [ServerMember] = servers.filter { $0.name != avoided }.shuffled() + servers.filter { $0.name == avoided }
+    let avoided: [String] = links.withLock { links in
+      links[region]?.avoided.removeAll { name in !servers.contains { $0.name == name } }
+      return links[region]?.avoided ?? []
+    }
+    let lastResorts = avoided.compactMap { name in servers.first { $0.name == name } }
+    let order: [ServerMember] = servers.filter { !avoided.contains($0.name) }.shuffled() + lastResorts
     let outcome = await withTaskGroup(of: (server: String, result: Result<RPCConnection, RPCError>).self) { group in
       for (place, server) in order.enumerated() {
         group.addTask { (server.name, await self.connect(to: server, after: Self.stagger * place)) }

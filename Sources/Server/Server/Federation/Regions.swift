@@ -59,7 +59,7 @@ public struct Regions: Subsystem {
         return try await work(connection)
       } catch let error as RPCError {
         let isBroken: Bool = connection.isClosed
-        // A server that is starting serves nothing yet.
+        // A server that is starting, or is no member of its cluster, refuses as `unimplemented`.
         guard isBroken || [.unimplemented, .noLeader].contains(error.code) else { throw error }
         regionLinks.avoid(connection, in: region)
         attemptsLeft -= 1
@@ -71,6 +71,16 @@ public struct Regions: Subsystem {
         throw noPath(error.message + doubt)
       }
     }
+  }
+
+  /// Refuses a request from another region if this server is not a member of its own region's cluster.
+  ///
+  /// Other regions choose a server by gossip, which also lists new and removed ones. After this refusal they ask the next.
+  public func requireMembership(toAnswer connection: RPCConnection) throws(RPCError) {
+    guard let peer = connection.peer, peer.role == .server, peer.region != configuration.region else { return }
+
+    let status = raftStatus
+    if status.isBlank || status.wasTakenOut { throw RPCError(.unimplemented, status.withoutLeader) }
   }
 
   /// Has another of the region's servers answer from now on.
