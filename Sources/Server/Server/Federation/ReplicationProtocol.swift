@@ -125,6 +125,8 @@ struct ReplicaContents {
       Self.batch(of: entries.filter { obsolete.contains($0.digest) && !replaced.contains($0.key) }).records
     change.removals.namespaces.removeAll { state.obstacle(toDeletingNamespace: $0.name) != nil }
     change.removals.nodePools.removeAll { state.obstacle(toDeletingNodePool: $0.name) != nil }
+    // A namespace that stays keeps its limits. The quota goes in the round after its last namespace.
+    change.removals.quotas.removeAll { quota in state.namespaces.contains { $0.value.value.quota == quota.name } }
     return change == ReplicationChange() ? nil : change
   }
 

@@ -104,6 +104,34 @@ import Testing
       copy.reader.aclPolicies.allSatisfy { $0.value.value.rules == rules && $0.value.value.createIndex == created })
   }
 
+  @Test func aQuotaStaysAsLongAsItsNamespace() throws {
+    var quota = QuotaChange()
+    quota.quota.name = "small"
+    var upsert = NamespaceUpsert()
+    upsert.namespaces = [Namespace()]
+    upsert.namespaces[0].name = "shop"
+    upsert.namespaces[0].quota = "small"
+    var registration = JobRegistration()
+    registration.job.id = "web"
+    registration.job.namespace = "shop"
+    var copy = State()
+    try apply(.quotaChange(quota), to: &copy)
+    try apply(.namespaceUpsert(upsert), to: &copy)
+    try apply(.jobRegistration(registration), to: &copy)
+
+    #expect(try replicate(State(), into: &copy) == 0)
+    #expect(copy.reader.quotas.count == 1)
+
+    var purge = JobDeregistration()
+    purge.namespace = "shop"
+    purge.jobID = "web"
+    purge.purge = true
+    try apply(.jobDeregistration(purge), to: &copy)
+
+    #expect(try replicate(State(), into: &copy) == 2)
+    #expect(copy.reader.quotas.isEmpty)
+  }
+
   @Test func aNamespaceStaysWhileItIsInUse() throws {
     var copy = State()
     var (upsert, namespace, registration) = (NamespaceUpsert(), Namespace(), JobRegistration())
