@@ -284,6 +284,17 @@ public struct API: Sendable {
     }
     onward.headers[Self.hopsHeader] = "\(hops)"
     let node = await NodeCredential(of: context)
+
+    // A restore, or the removal of its server, makes a client drop its connection before the answer has come.
+    if context.server == nil, case .leader = route.place, route.right.capabilities == [.management] {
+      let separate = try await context.theClient().separateServerConnection(to: connection.remoteAddress)
+      defer { separate.close() }
+
+      var response = try await HTTPOverRPC.forward(onward, over: separate, as: node)
+      response.body = .bytes(try await response.shortBody())
+      return response
+    }
+
     do {
       return try await HTTPOverRPC.forward(onward, over: connection, as: node)
     } catch let error as RPCError where error.code == .unavailable && context.server == nil && request.isReading {

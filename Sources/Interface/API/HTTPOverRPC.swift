@@ -252,6 +252,18 @@ public enum HTTPOverRPC {
   private static func size(_ bytes: [UInt8]) -> Int { bytes[..<4].reduce(0) { $0 << 8 | Int($1) } }
 }
 
+extension HTTPResponse {
+  /// Reads a forwarded answer to its end.
+  /// - Returns: as much of it as an error's text can be.
+  func shortBody() async throws -> [UInt8] {
+    guard case .stream(let produce) = body else { return [] }
+    let kept = Mutex<[UInt8]>([])
+    try await produce(
+      HTTPBodyWriter(forwardingTo: { bytes in kept.withLock { $0 += bytes.prefix((64 << 10) - $0.count) } }))
+    return kept.withLock { $0 }
+  }
+}
+
 /// The stream of a forwarded response, until its body is sent.
 ///
 /// If the caller hangs up before that, the response is dropped and its body never runs. The stream is then cancelled, or the

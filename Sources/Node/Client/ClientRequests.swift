@@ -62,6 +62,12 @@ extension Client {
     return try await servers.anyConnection()
   }
 
+  /// A new connection to a server, for a request that may make this client leave that server. The caller closes it.
+  public func separateServerConnection(to address: String) async throws(RPCError) -> RPCConnection {
+    guard let servers else { throw RPCError(.unavailable, "the client has not started yet") }
+    return try await servers.separateConnection(to: address)
+  }
+
   /// The ids of the allocations that have a directory here, ended ones included.
   public var allocationIDs: [Identifier] { runners.keys.sorted() }
 

@@ -197,6 +197,11 @@ package actor ServerLink {
     return made
   }
 
+  /// Opens another connection to a server. It is the caller's to close, and outlasts this client's registration there.
+  package func separateConnection(to address: String) async throws(RPCError) -> RPCConnection {
+    try await endpoint.connect(to: address, timeout: Self.callTimeout)
+  }
+
   private var usableConnection: RPCConnection? {
     if let registered, !registered.isClosed { return registered }
     if let makeshift, !makeshift.isClosed { return makeshift }

@@ -1,7 +1,6 @@
 internal import ACL
 internal import Codec
 internal import HTTP
-internal import Locks
 internal import Model
 internal import Server
 internal import State
@@ -107,7 +106,7 @@ extension APIContext {
         group.addTask {
           do {
             let response: HTTPResponse = try await forward(request, toRegion: region, isReading: true)
-            let text: String = try await response.text()
+            let text = String(decoding: try await response.shortBody(), as: UTF8.self)
             guard response.status == .ok else { throw APIError(response.status, "region \"\(region)\": \(text)") }
             return (region, .success(response.headers))
           } catch {
@@ -122,17 +121,5 @@ extension APIContext {
       throw APIError(first.status, (failures.map(\.message) + [outcome]).joined(separator: "\n"))
     }
     return answers.values.compactMap { try? $0.get() }
-  }
-}
-
-extension HTTPResponse {
-  /// Reads a forwarded answer to its end.
-  /// - Returns: as much of it as an error's text can be.
-  fileprivate func text() async throws -> String {
-    guard case .stream(let produce) = body else { return "" }
-    let kept = Mutex<[UInt8]>([])
-    try await produce(
-      HTTPBodyWriter(forwardingTo: { bytes in kept.withLock { $0 += bytes.prefix((64 << 10) - $0.count) } }))
-    return String(decoding: kept.withLock { $0 }, as: UTF8.self)
   }
 }
