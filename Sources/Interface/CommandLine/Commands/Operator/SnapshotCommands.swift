@@ -207,6 +207,19 @@ let operatorSnapshotAgent = Command(
   }
 }
 
+/// Continues as the user that a server runs as. Its agent could not open the files that root would create in its directory.
+private func becomeOwner(ofServerIn folder: String) throws(CommandFailure) {
+  // The caller reports a directory without a log.
+  guard geteuid() == 0, let log = try? FileDescriptor.open("\(folder)/server/raft.db", [.path]).status(), log.uid != 0
+  else { return }
+
+  // Unlike the system calls, these functions change all threads.
+  guard setgroups(0, nil) == 0, setgid(log.gid) == 0, setuid(log.uid) == 0 else {
+    let reason = Linux.Errno(rawValue: errno)
+    throw CommandFailure("failed to become user \(log.uid), who owns \(folder) (\(reason)): run this as that user")
+  }
+}
+
 let operatorRaftRecover = Command(
   path: ["operator", "raft", "recover"], summary: "Recover a cluster that has lost its quorum",
   details: """
@@ -226,6 +239,7 @@ let operatorRaftRecover = Command(
   guard let folder = invocation.parsed.value("data-dir") else {
     throw UsageError("name the server's data with -data-dir")
   }
+  try becomeOwner(ofServerIn: folder)
   let outage = try waiting { () throws(ServerError) in try await OutageRecovery(dataDirectory: folder) }
   let terminal = invocation.terminal
   terminal.print(
