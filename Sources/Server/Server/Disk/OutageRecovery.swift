@@ -50,6 +50,11 @@ public struct OutageRecovery: Sendable {
       configuration.bootstrapExpect = 0
       let (disk, opened) = try await ServerDisk.open(configuration, logger: .silent)
       await disk.close()
+      // Such a server never stands for election, so a cluster of it would have no leader.
+      if let damage = opened.recovered.damage {
+        throw ServerError(.conflict, "a cluster cannot be recovered from \(dataDirectory): \(damage)")
+      }
+
       id = opened.id
       let last = opened.recovered.entries.last?.position ?? opened.recovered.snapshot?.position ?? .zero
       (lastTerm, lastIndex) = (last.term, last.index)

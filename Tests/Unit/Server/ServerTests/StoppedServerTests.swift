@@ -84,6 +84,16 @@ import Testing
     #expect(try Files.readText(path).contains("\"non_voter\": false"))
   }
 
+  @Test func aQuarantinedServerIsNoSurvivor() async throws {
+    let folder = try TemporaryFolder()
+    let running = try await server(in: folder.path)
+    running.server.snapshots.disk.remember(damage: "its disk was rolled back")
+    await running.stop()
+
+    let error = await #expect(throws: ServerError.self) { _ = try await OutageRecovery(dataDirectory: folder.path) }
+    #expect(error?.message.contains("its disk was rolled back") == true)
+  }
+
   @Test func aServerThatHasStoppedRefusesChanges() async throws {
     let running = try await TestServer()
     await running.stop()
