@@ -164,8 +164,20 @@ extension ServerCore {
     takeover = []
   }
 
-  /// `Replica.snapshotOrder`.
-  func snapshotOrder() -> SnapshotOrder { replica.snapshotOrder }
+  /// Returns the committed state, for a backup.
+  /// - Throws: `.unavailable` if this server has not loaded the cluster's state. Its backup would be empty or far too old.
+  func snapshotOrder() throws(ServerError) -> SnapshotOrder {
+    let applied = replica.applied.index
+
+    // A server that starts has only its own last snapshot, until a leader says how much of its log is committed.
+    let isBehindOwnLog = applied == replica.core.snapshot?.position.index && applied < replica.core.last.index
+    guard applied == 0 || isBehindOwnLog && replica.core.leader == nil else { return replica.snapshotOrder }
+
+    throw ServerError(
+      .unavailable,
+      "server \(configuration.name) has not loaded the cluster's state, because no leader has sent it since the server "
+        + "started: ask another server, or stop this one and copy <data_dir>/server")
+  }
 }
 
 extension Output.Write {

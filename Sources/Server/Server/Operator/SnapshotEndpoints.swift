@@ -40,7 +40,7 @@ public struct SnapshotEndpoints: Subsystem {
   public func saveSnapshot(passphrase: [UInt8]? = nil) async throws -> SavedSnapshot {
     // Before and after: a key may be removed or added while the state is taken.
     let earlierKeys: [Blob] = allVariableKeys
-    let order = await core.snapshotOrder()
+    let order = try await core.snapshotOrder()
     var sealedKeys: SealedKeyRing?
     if let passphrase {
       // Another server may have a key from its operator that has not come here yet.
