@@ -8,7 +8,7 @@ internal import Synchronization
 
 private let snapshotPath = "/v1/operator/snapshot"
 
-/// Saves to a file that did not exist before and is whole when it has its name.
+/// Saves to a file that did not exist before and is whole when it has its name. It is on disk when this returns.
 private func save(
   to path: String, isStale: Bool = false, isRedacted: Bool = false, passphrase: SnapshotPassphrase?,
   _ invocation: Invocation
@@ -27,17 +27,27 @@ private func save(
       }
     }
     if let failure { throw failure }
+    try file.synchronizeData()
     // A connection that was cut shows here: the file's own checksums say whether it is whole.
     guard try SnapshotTool.inspect(partial).hasKeyRing || passphrase == nil else {
       throw CommandFailure("the server's version cannot seal the key ring: upgrade it, or save without a passphrase")
     }
     if isRedacted { try SnapshotTool.redact(partial) }
-    guard rename(partial, path) == 0 else {
-      throw CommandFailure("renaming it failed: \(Linux.Errno(rawValue: errno))")
-    }
+    try Files.rename(partial, to: path)
+    try synchronizeName(of: path)
   } catch {
     try? Files.removeTree(partial)
     throw CommandFailure("Error saving the snapshot to \(path): \(error)")
+  }
+}
+
+/// Makes a file's name durable, where its directory allows that.
+private func synchronizeName(of path: String) throws(SystemError) {
+  do throws(SystemError) {
+    try FileDescriptor.open(Files.parent(of: path), [.readOnly, .directory]).synchronize()
+  } catch {
+    // A backup directory may be write-only, or on a network file system that cannot sync directories.
+    guard [.permissionDenied, .invalidArgument, .notSupported].contains(error.errno) else { throw error }
   }
 }
 
@@ -193,11 +203,13 @@ let operatorSnapshotAgent = Command(
   let passphrase: SnapshotPassphrase? = try SnapshotPassphrase(invocation)
   while true {
     do {
-      let path = "\(folder)/\(name("nomad-periodic", at: invocation.clock()))"
+      let newest = name("nomad-periodic", at: invocation.clock())
+      let path = "\(folder)/\(newest)"
       try save(to: path, passphrase: passphrase, invocation)
       invocation.terminal.print("State file written to \(path)")
       let names = try FileDescriptor.open(folder, [.directory]).entries().map(\.name)
-      let ours = names.filter(isPeriodic).sorted()
+      // Later names are from a time when the clock was different. If they counted, they would push out every new snapshot.
+      let ours = names.filter { isPeriodic($0) && $0 <= newest }.sorted()
       for old in ours.dropLast(retain) { try Files.removeTree("\(folder)/\(old)") }
     } catch {
       // The servers may be away for a while; the next one may work.
