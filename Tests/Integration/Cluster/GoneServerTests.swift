@@ -44,6 +44,29 @@ import Testing
     }
   }
 
+  @Test func aServerThatIsGoneIsNotShownAsTheLeaderAtItsOldAddress() async throws {
+    try await Scratch.with { scratch in
+      let group = try ServerGroup(scratch, 3)
+      try await group.start()
+      let old = group.servers[2]
+      let other = group.servers[0]
+      try await old.terminate()
+      let renamed = try Agent(
+        scratch, .server, label: "renamed",
+        serverSettings: "server_join {\n retry_join = [\"\(other.serfAddress)\"]\n}",
+        dataFolder: old.dataFolder, ports: (old.httpPort, old.rpcPort), expect: 3)
+      try await renamed.start()
+
+      try await until("only the new name is marked as the leader", orSay: { group.logs }) {
+        _ = try await other.serai("operator", "raft", "transfer-leadership", "-peer-address", renamed.rpcAddress)
+        let rows = try await other.succeeds("server", "members").split(separator: "\n")
+        let leaders = rows.filter { $0.contains(" true ") }
+        return rows.contains { $0.hasPrefix("\(old.label).global") } && leaders.count == 1
+          && leaders[0].hasPrefix("renamed.global")
+      }
+    }
+  }
+
   /// The image of a machine that was a server, started beside it under another name.
   @Test func aCopyOfALeadersDataDirectoryIsToldOfAndDoesNotMoveIt() async throws {
     try await ServerGroup.ofThree(settings: Self.quick) { scratch, group, leader, original in

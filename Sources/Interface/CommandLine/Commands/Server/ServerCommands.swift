@@ -21,7 +21,9 @@ let serverMembers = Command(
   }
   let members = answer.members.sorted { $0.name < $1.name }
   func isLeader(_ member: AgentMember) -> String {
-    "\(hostPort(member.tags["rpc_addr"] ?? member.addr, Int(member.tags["port"] ?? "") ?? 4647) == leaders[member.tags["region"] ?? ""])"
+    let address = hostPort(member.tags["rpc_addr"] ?? member.addr, Int(member.tags["port"] ?? "") ?? 4647)
+    // The leader may have the address of a server that is gone.
+    return "\(member.status == "alive" && address == leaders[member.tags["region"] ?? ""])"
   }
   // Scripts expect the list alone, and among the tags the one thing that no server says of itself.
   let marked = members.map { member -> AgentMember in
