@@ -9,14 +9,17 @@ internal import Model
 ///
 /// HCL is read with the variables of `NOMAD_VAR_*`, `-var-file` and `-var`; with `-json` the file is a job as JSON. A job
 /// that names no namespace or region gets those of the flags and the environment.
+/// - Parameter variableFiles: from a caller that reads several jobs; otherwise they are read here.
 /// - Throws: `JobspecError` with every mistake; `CommandFailure` for files that can't be read.
-func readJob(_ path: String, _ invocation: Invocation) throws -> (job: Job, submission: JobSubmission) {
-  let (document, submission) = try readJobDocument(path, invocation)
+func readJob(_ path: String, _ invocation: Invocation, variableFiles: VariableFiles? = nil) throws -> (
+  job: Job, submission: JobSubmission
+) {
+  let (document, submission) = try readJobDocument(path, invocation, variableFiles: variableFiles)
   return (document.job, submission)
 }
 
 /// Like `readJob`, for a command that prints the job.
-func readJobDocument(_ path: String, _ invocation: Invocation) throws -> (
+func readJobDocument(_ path: String, _ invocation: Invocation, variableFiles: VariableFiles? = nil) throws -> (
   document: JobDocument, submission: JobSubmission
 ) {
   let isRemote = path.hasPrefix("http://") || path.hasPrefix("https://")
@@ -37,9 +40,12 @@ func readJobDocument(_ path: String, _ invocation: Invocation) throws -> (
       host: FunctionHost(
         now: invocation.clock, random: { count in (try? Randomness.bytes(count)) ?? [] },
         files: JobspecFiles(environment: invocation.environment)))
+    let files = try variableFiles ?? VariableFiles(invocation)
     parser.variables = try variableSources(invocation, &submission)
+    parser.variables.files = files.sources
     let source = SourceFile(name: path == "-" ? "<stdin>" : path, bytes: bytes)
     document = try parser.parseDocument(source)
+    submission.variables = try files.mergedText()
     submission.variableFlags.merge(parser.variables.effectiveEnvironment(for: source)) { flag, _ in flag }
   }
   let settings = invocation.settings
@@ -71,11 +77,6 @@ private func variableSources(_ invocation: Invocation, _ submission: inout JobSu
   var sources = VariableSources()
   sources.environment = VariableSources.environment(invocation.environment)
   sources.isStrict = invocation.parsed.value("hcl2-strict") != "false"
-  for path in invocation.parsed.all("var-file") {
-    let bytes = try LocalFile.read(path)
-    sources.files.append(SourceFile(name: path, bytes: bytes))
-    submission.variables += String(decoding: bytes, as: UTF8.self) + "\n"
-  }
   for text in invocation.parsed.all("var") {
     guard let (name, value) = text.cut(atFirst: "="), !name.isEmpty else {
       throw UsageError("-var takes name=value, not \"\(text)\"")

@@ -1,4 +1,5 @@
 import Codec
+import Glibc
 import HCL
 import TestKit
 import Testing
@@ -99,5 +100,30 @@ import Testing
     ]
     let (outcome, _) = try await FakeAgent.run(["apply", "-dry-run", folder.path], answers)
     #expect(outcome.status == status, "\(outcome)")
+  }
+
+  @Test(arguments: [("apply", ""), ("run", "/a.hcl")])
+  func variableFilesAreReadOnceAndStoredAsOne(command: String, file: String) async throws {
+    let jobspec = "variable \"tag\" {}\nvariable \"note\" {}\njob \"a\" {\n meta { tag = var.tag }\n}"
+    let folder = try TemporaryFolder(files: ["a.hcl": jobspec, "base.vars.json": #"{"tag": "1", "note": "${x}"}"#])
+
+    // What a shell makes of `-var-file <(…)`.
+    var ends: [Int32] = [-1, -1]
+    let status = pipe(&ends)
+    try #require(status == 0)
+    defer { close(ends[0]) }
+    let later = "tag = \"2\"\n"
+    let written = write(ends[1], later, later.utf8.count)
+    close(ends[1])
+    try #require(written == later.utf8.count)
+
+    let files = ["-var-file", folder.file("base.vars.json"), "-var-file", "/dev/fd/\(ends[0])"]
+    let (outcome, agent) = try await FakeAgent.run(
+      [command, "-detach"] + files + [folder.path + file],
+      ["PUT /v1/job/a/plan": [#"{"Diff": {"Type": "Added"}}"#], "PUT /v1/jobs": ["{}"]])
+
+    let place = try #require(agent.asked.firstIndex { $0.hasPrefix("PUT /v1/jobs") }, "\(outcome)")
+    #expect(try agent.body(place)["Job"]?["Meta"]?["tag"] == "2")
+    #expect(try agent.body(place)["Submission"]?["Variables"] == "note = \"$${x}\"\ntag = \"2\"\n")
   }
 }

@@ -42,7 +42,8 @@ struct ApplyFolder {
     self.invocation = invocation
     variables = try FolderVariables(invocation)
 
-    let variableFiles: Set<String> = Set(try invocation.parsed.all("var-file").map(LocalFile.realPath))
+    // A pipe has no real path, and is not in the folder.
+    let variableFiles: Set<String> = Set(variables.files.sources.compactMap { try? LocalFile.realPath($0.name) })
     let prefix: String = root.hasSuffix("/") ? root : root + "/"
     for path in try Self.files(in: prefix, below: "", depth: 0) {
       do {
@@ -136,7 +137,7 @@ struct ApplyFolder {
   private mutating func readJobspec(_ source: SourceFile) throws {
     // The folder's variables are for all its jobs, so one job need not declare them all.
     let reader: Invocation = invocation.replacing(["json": "\(source.isJSON)", "hcl2-strict": "false"])
-    var (job, submission) = try readJob(source.name, reader)
+    var (job, submission) = try readJob(source.name, reader, variableFiles: variables.files)
     if !source.isJSON { variables.narrow(&submission, to: source) }
 
     job.namespace = namespace(job.namespace ?? "")
