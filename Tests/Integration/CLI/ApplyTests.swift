@@ -267,4 +267,30 @@ import Testing
       #expect(try #require(stopped) < #require(created))
     }
   }
+
+  @Test func aChangeThatTheDiffDoesNotListIsApplied() async throws {
+    try await withSite { agent, site in
+      func write(meta: [String], rules: [String], pools: String) throws {
+        let constraints = rules.map { "constraint {\n attribute = \"${meta.\($0)}\"\n value = \"yes\"\n}\n" }
+        let group = "meta {\n\(meta.joined(separator: "\n"))\n}\n" + constraints.joined()
+        try agent.scratch.write("site/web.hcl", Self.service("web", group: group))
+        try agent.scratch.write("site/shop.hcl", "name = \"shop\"\nnode_pool_config {\n default = \"default\"\n\(pools)\n}")
+      }
+      func expectApplied(version: JSONValue) async throws {
+        try await agent.succeeds("apply", "-detach", site)
+        #expect(try await agent.get("/v1/job/web")["Version"] == version)
+        #expect(try await agent.succeeds("apply", "-dry-run", site).contains("No changes"))
+      }
+
+      try write(meta: ["a = \"1\""], rules: ["x", "y"], pools: "")
+      try await expectApplied(version: 0)
+
+      try write(meta: ["a = \"1\"", "b = \"\""], rules: ["x", "y"], pools: "")
+      try await expectApplied(version: 1)
+
+      try write(meta: ["a = \"1\"", "b = \"\""], rules: ["y", "x"], pools: "allowed = []")
+      try await expectApplied(version: 2)
+      #expect(try await agent.get("/v1/namespace/shop")["NodePoolConfiguration"]?["Allowed"] == [])
+    }
+  }
 }

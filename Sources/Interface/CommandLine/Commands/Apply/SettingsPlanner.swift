@@ -43,7 +43,7 @@ struct SettingsPlanner {
     var old: QuotaSpec? = try client.optional("/v1/quota/\(name.pathEncoded)")
     for place in new.limits.indices { new.limits[place].hash = "" }
     for place in (old?.limits ?? []).indices { old?.limits[place].hash = "" }
-    return change("Quota: \"\(name)\"", entry.path, from: old, to: new) { try run(quotaApply, on: entry.path) }
+    return try change("Quota: \"\(name)\"", entry.path, from: old, to: new) { try run(quotaApply, on: entry.path) }
   }
 
   private func pool(_ entry: ApplyFolder.Entry<NodePool>) throws -> SettingChange? {
@@ -54,7 +54,7 @@ struct SettingsPlanner {
     if new.nodeIdentityTTL == .zero, old?.nodeIdentityTTL == NodePool.defaultIdentityTTL {
       new.nodeIdentityTTL = NodePool.defaultIdentityTTL
     }
-    return change("Node Pool: \"\(new.name)\"", entry.path, from: old, to: new) {
+    return try change("Node Pool: \"\(new.name)\"", entry.path, from: old, to: new, isStoredAsWritten: true) {
       try run(nodePoolApply, on: entry.path)
     }
   }
@@ -66,7 +66,7 @@ struct SettingsPlanner {
     if let pool = new.nodePoolConfiguration?.defaultPool, !pool.isEmpty { try require(.nodePool, pool) }
 
     let old: Namespace? = try client.optional("/v1/namespace/\(new.name.pathEncoded)")
-    return change("Namespace: \"\(new.name)\"", entry.path, from: old, to: new) {
+    return try change("Namespace: \"\(new.name)\"", entry.path, from: old, to: new, isStoredAsWritten: true) {
       try run(namespaceApply, on: entry.path)
     }
   }
@@ -108,7 +108,7 @@ struct SettingsPlanner {
 
     var flags: [String: String] = ["namespace": new.namespace, "detach": "true"]
     flags["id"] = old?.id.description
-    return change("Host Volume: \"\(new.name)\"", entry.path, from: before, to: after) {
+    return try change("Host Volume: \"\(new.name)\"", entry.path, from: before, to: after) {
       try run(isRegistration ? volumeRegister : volumeCreate, on: entry.path, flags)
     }
   }
@@ -148,7 +148,7 @@ struct SettingsPlanner {
     }
 
     let title: String = "CSI Volume: \"\(written.id)\""
-    return change(title, entry.path, from: old?.comparable(with: written), to: written.comparable(with: written)) {
+    return try change(title, entry.path, from: old?.comparable(with: written), to: written.comparable(with: written)) {
       if isPluginOfFolder { try waitForPlugin(at: plugin) }
       try run(isCreation ? volumeCreate : volumeRegister, on: entry.path, ["namespace": written.namespace])
     }
@@ -202,14 +202,33 @@ struct SettingsPlanner {
   }
 
   /// Nil if nothing differs.
+  /// - Parameter isStoredAsWritten: the servers neither fill in nor reorder anything, so every difference counts.
   private func change<Value: FieldValue>(
-    _ title: String, _ path: String, from old: Value?, to new: Value,
+    _ title: String, _ path: String, from old: Value?, to new: Value, isStoredAsWritten: Bool = false,
     apply: @escaping () throws -> Void
-  ) -> SettingChange? {
-    let difference: ObjectChange = StructuralDiff().compare(
+  ) throws -> SettingChange? {
+    var difference: ObjectChange = StructuralDiff().compare(
       title, old?.tree, new.tree, contextual: false, skipping: Self.bookkeeping)
+
+    // The diff takes an empty value for an absent value. But `allowed = []` forbids the pools that its absence allows.
+    if difference.kind == .none, isStoredAsWritten, let old {
+      difference.fields = try Self.differingMembers(from: old, to: new)
+      if !difference.fields.isEmpty { difference.kind = .edited }
+    }
+
     return difference.kind == .none
       ? nil : SettingChange(title: title, path: path, difference: difference, apply: apply)
+  }
+
+  /// Each member that differs in any way, as JSON.
+  private static func differingMembers<Value: FieldValue>(from old: Value, to new: Value) throws -> [FieldChange] {
+    let before = try JSON.decode(JSONValue.self, from: JSON.encode(old))
+    let after = try JSON.decode(JSONValue.self, from: JSON.encode(new))
+    let names = Set([before, after].flatMap { $0.objectValue?.keys ?? [] }).subtracting(bookkeeping)
+
+    return names.sorted().filter { before[$0] != after[$0] }.map {
+      FieldChange(name: $0, old: JSON.text(before[$0] ?? .null), new: JSON.text(after[$0] ?? .null))
+    }
   }
 
   /// The lines that go and come. Line ends alone are no difference.
