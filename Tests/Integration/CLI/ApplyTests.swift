@@ -293,4 +293,24 @@ import Testing
       #expect(try await agent.get("/v1/namespace/shop")["NodePoolConfiguration"]?["Allowed"] == [])
     }
   }
+
+  @Test func aBrokenLinkToASubfolderPrunesNothing() async throws {
+    try await withSite { agent, site in
+      let shared = agent.scratch.folder + "/shared"
+      try Files.makeDirectories(shared)
+      try agent.scratch.write("shared/db.hcl", Self.service("db"))
+      try agent.scratch.write("site/shop.hcl", "name = \"shop\"")
+      let link = try await agent.scratch.run("/bin/ln", ["-s", shared, site + "/shared"])
+      try #require(link.code == 0)
+      try await agent.succeeds("apply", "-detach", site)
+
+      try Files.remove(shared + "/db.hcl")
+      let removal = try await agent.scratch.run("/bin/rmdir", [shared])
+      try #require(removal.code == 0)
+
+      let refused = try await agent.serai("apply", "-prune", site)
+      #expect(refused.code == 1 && refused.errors.contains("shared is a link"), "\(refused)")
+      #expect(try await agent.get("/v1/job/db")["Stop"] != true)
+    }
+  }
 }

@@ -21,8 +21,8 @@ struct ApplyFolder {
   private(set) var jobs: [Entry<(job: Job, submission: JobSubmission)>] = []
   /// Files that might have been specifications, and are none.
   private(set) var skipped: [String] = []
-  /// The skipped files that have no content at all.
-  private(set) var emptyFiles: [String] = []
+  /// Where jobs may have been lost by accident, each as a clause: empty files, and links that lead nowhere.
+  private(set) var gaps: [String] = []
 
   private var problems: Problems = .init()
   /// The file of each object, by its description.
@@ -45,7 +45,7 @@ struct ApplyFolder {
     // A pipe has no real path, and is not in the folder.
     let variableFiles: Set<String> = Set(variables.files.sources.compactMap { try? LocalFile.realPath($0.name) })
     let prefix: String = root.hasSuffix("/") ? root : root + "/"
-    for path in try Self.files(in: prefix, below: "", depth: 0) {
+    for path in try files(in: prefix, below: "", depth: 0) {
       do {
         if try !variableFiles.contains(LocalFile.realPath(prefix + path)) { try read(prefix + path, below: path) }
       } catch {
@@ -62,21 +62,26 @@ struct ApplyFolder {
 
   var isEmpty: Bool { definitions.isEmpty }
 
-  private static func files(in root: String, below folder: String, depth: Int) throws -> [String] {
-    guard depth <= deepestNesting else {
-      throw CommandFailure("\(root + folder) is nested more than \(deepestNesting) deep: does a link lead in a circle?")
+  private mutating func files(in root: String, below folder: String, depth: Int) throws -> [String] {
+    guard depth <= Self.deepestNesting else {
+      throw CommandFailure(
+        "\(root + folder) is nested more than \(Self.deepestNesting) deep: does a link lead in a circle?")
     }
 
     var found: [String] = []
     for name in try LocalFile.names(in: root + folder) where !name.hasPrefix(".") && !name.hasPrefix("_") {
       let path: String = folder + name
       let lowercased: String = name.lowercased()
-      if (try? LocalFile.isFolder(root + path)) == true {
+      // Nil for a link that cannot be followed.
+      let isFolder: Bool? = try? LocalFile.isFolder(root + path)
+      if isFolder == true {
         found += try files(in: root, below: path + "/", depth: depth + 1)
-      } else if extensions.contains(where: lowercased.hasSuffix),
-        !variableExtensions.contains(where: lowercased.hasSuffix)
+      } else if Self.extensions.contains(where: lowercased.hasSuffix),
+        !Self.variableExtensions.contains(where: lowercased.hasSuffix)
       {
         found.append(path)
+      } else if isFolder == nil {
+        gaps.append("\(root + path) is a link that cannot be followed")
       }
     }
     return found
@@ -91,7 +96,7 @@ struct ApplyFolder {
     switch try SpecificationKind.of(source, path: relative) {
     case nil:
       skipped.append(path)
-      if !source.isJSON || source.isBlankJSON { emptyFiles.append(path) }
+      if !source.isJSON || source.isBlankJSON { gaps.append("\(path) is empty") }
     case .quota:
       let quota: QuotaSpec = try QuotaSpecification.parse(bytes, name: path, format: format)
       quotas.append(try define("quota \"\(quota.name)\"", quota, path))

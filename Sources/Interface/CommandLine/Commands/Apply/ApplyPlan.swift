@@ -33,11 +33,11 @@ struct ApplyPlan {
     ownerChanges = try applied.ownerChanges(among: jobs)
     leftovers = try invocation.has("prune") ? applied.leftovers(beside: Set(jobs.map(\.job.identity))) : []
 
-    // A generator that fails leaves an empty file, and nothing says which job the file was to hold.
+    // A generator that fails leaves an empty file, and a missing checkout a broken link. Nothing says which jobs they held.
     if let job = stops.first {
-      for path in folder.emptyFiles {
-        let text: String = "\(path) is empty, and -prune would stop job \"\(job.id)\". Restore the file, or delete it"
-        problems.add(CommandFailure(text), in: path)
+      for gap in folder.gaps {
+        let text: String = "\(gap), and -prune would stop job \"\(job.id)\". Restore it, or delete it"
+        problems.add(CommandFailure(text), in: nil)
       }
       try problems.throwIfAny()
     }
