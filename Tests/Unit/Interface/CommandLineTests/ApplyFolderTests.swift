@@ -126,4 +126,19 @@ import Testing
     #expect(try agent.body(place)["Job"]?["Meta"]?["tag"] == "2")
     #expect(try agent.body(place)["Submission"]?["Variables"] == "note = \"$${x}\"\ntag = \"2\"\n")
   }
+
+  @Test func pruningIsRefusedIfTheOwnersCannotBeRead() async throws {
+    let folder = try TemporaryFolder(files: ["a.hcl": "job \"a\" {}"])
+    let answers: [String: [FakeAgent.Answer]] = [
+      "PUT /v1/job/a/plan": [#"{"Diff": {"Type": "Added"}}"#], "PUT /v1/jobs": ["{}"], "GET /v1/vars": ["[]"],
+      "GET /v1/var/serai/applied": [.init("Permission denied", status: .forbidden)],
+    ]
+
+    let (pruning, agent) = try await FakeAgent.run(["apply", "-prune", folder.path], answers)
+    #expect(pruning.status == 1 && pruning.errors.contains("-prune needs the variable"), "\(pruning)")
+    #expect(!agent.asked.contains { $0.hasPrefix("PUT /v1/jobs") })
+
+    let (plain, _) = try await FakeAgent.run(["apply", folder.path], answers)
+    #expect(plain.status == 0, "\(plain)")
+  }
 }

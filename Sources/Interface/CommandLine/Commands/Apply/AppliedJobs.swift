@@ -103,9 +103,14 @@ struct AppliedJobs {
 
   func leftovers(beside kept: Set<JobIdentity>) throws -> [Leftover] {
     let variables: [Variable] = try invocation.client.get("/v1/vars", ["prefix": Self.path], namespace: "*")
+    // A list silently leaves out what the token may not see. Reading the variable gives the owners, or else an error.
+    let namespaces = Set(variables.filter { $0.path == Self.path }.map(\.namespace) + kept.map(\.namespace))
+
     var found: [Leftover] = []
-    for namespace in variables.filter({ $0.path == Self.path }).map(\.namespace).sorted() {
-      for (item, text) in try ledger(of: namespace).entries where item.hasPrefix(Self.jobPrefix) {
+    for namespace in namespaces.sorted() {
+      let context = "-prune needs the variable \(Self.path) of namespace \"\(namespace)\""
+      let ledger = try CommandFailure.wrapping(context) { try self.ledger(of: namespace) }
+      for (item, text) in ledger.entries where item.hasPrefix(Self.jobPrefix) {
         let key: JobIdentity = .init(namespace, String(item.dropFirst(Self.jobPrefix.count)))
         guard let mark = Self.mark(text), mark.owner == owner, !kept.contains(key) else { continue }
 
