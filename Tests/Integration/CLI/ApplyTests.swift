@@ -313,4 +313,29 @@ import Testing
       #expect(try await agent.get("/v1/job/db")["Stop"] != true)
     }
   }
+
+  @Test func aJobThatAnotherFolderTakesOverMeanwhileIsNotPruned() async throws {
+    try await withSite { agent, site in
+      let other = agent.scratch.folder + "/other"
+      try Files.makeDirectories(other)
+      try agent.scratch.write("site/db.hcl", Self.service("db"))
+      try agent.scratch.write("site/web.hcl", Self.service("web"))
+      try await agent.succeeds("apply", site)
+
+      // The canary keeps the first folder's run waiting until the second folder has the job.
+      let canary = "update {\n min_healthy_time = \"1ms\"\n canary = 1\n}"
+      try agent.scratch.write("site/web.hcl", shellJob("web", script: "exec sleep 601", group: canary))
+      try Files.remove(site + "/db.hcl")
+      try agent.scratch.write("other/db.hcl", Self.service("db"))
+
+      async let pruning = agent.serai("apply", "-prune", site)
+      try await until("the plan is made") { try await agent.get("/v1/job/web")["Version"] == 1 }
+      try await agent.succeeds("apply", other)
+      try await until("the canary is promoted") { try await agent.serai("job", "promote", "-detach", "web").code == 0 }
+
+      let outcome = try await pruning
+      #expect(outcome.code == 0 && outcome.output.contains("\"db\" is left alone"), "\(outcome)")
+      #expect(try await agent.get("/v1/job/db")["Stop"] != true)
+    }
+  }
 }

@@ -124,6 +124,12 @@ struct AppliedJobs {
     return found.sorted { $0.key < $1.key }
   }
 
+  /// Whether the job is still this folder's. Minutes may pass between the plan and pruning, in which a job that has moved to
+  /// another folder is applied from there.
+  func stillOwns(_ leftover: Leftover) throws -> Bool {
+    try ledger(of: leftover.key.namespace)[Self.jobPrefix + leftover.key.id].flatMap(Self.mark)?.owner == owner
+  }
+
   /// Stops the job without purging it, and gives it up: whoever starts it again keeps it.
   /// - Returns: the evaluation of the stop, if there is one.
   func prune(_ leftover: Leftover) throws -> Identifier {

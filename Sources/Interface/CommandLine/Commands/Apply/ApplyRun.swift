@@ -58,7 +58,13 @@ struct ApplyRun {
     status = try waits ? judgeJobs() : JobExitStatus.succeeded
 
     if status == JobExitStatus.succeeded {
-      for leftover in leftovers { try prune(leftover) }
+      for leftover in leftovers {
+        if try applied.stillOwns(leftover) {
+          try prune(leftover)
+        } else if leftover.running != nil {
+          terminal.print("Job \"\(leftover.key.id)\" is left alone: another run has pruned it or taken it over")
+        }
+      }
     }
     return status
   }
@@ -286,7 +292,13 @@ struct ApplyRun {
   private mutating func pruneEarly(_ leftover: AppliedJobs.Leftover, for planned: PlannedJob, needing need: String)
     throws
   {
-    terminal.print("Job \"\(planned.job.id)\" needs \(need) of job \"\(leftover.key.id)\", which is stopped first")
+    let conflict = "Job \"\(planned.job.id)\" needs \(need) of job \"\(leftover.key.id)\""
+    guard try applied.stillOwns(leftover) else {
+      leftovers.removeAll { $0.key == leftover.key }
+      throw CommandFailure("\(conflict), which another run has pruned or taken over meanwhile. Apply again")
+    }
+
+    terminal.print("\(conflict), which is stopped first")
     try prune(leftover)
     stoppedEarly.append(leftover)
   }
