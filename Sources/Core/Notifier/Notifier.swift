@@ -30,7 +30,8 @@ public struct Notifier: Sendable {
     /// The webhook has rejected a message of this size, which can be shorter. No webhook says in a common way whether the
     /// size was its reason.
     case mayBeTooLong(bytes: Int)
-    /// The webhook has rejected even the shortest form of the message.
+    /// The webhook has rejected even the shortest form of the message, which spells out only the first notice. That notice is
+    /// dropped.
     case rejected
     /// It is sent again, no sooner than the webhook has asked.
     case failed(retryAfter: Nanoseconds)
@@ -155,6 +156,8 @@ public struct Notifier: Sendable {
       assert(count > 0 && count < sending)
       sending = count
     }
+    // The webhook has not seen the other notices, and may take them.
+    if case .rejected = outcome { sending = 1 }
 
     for notice in backlog.prefix(sending) {
       if notice.condition == .fine {

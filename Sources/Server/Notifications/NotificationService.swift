@@ -166,7 +166,7 @@ public actor NotificationService {
     switch outcome {
     case .delivered, .deliveredFirst: break
     case .mayBeTooLong: logger.info("a notification was rejected; a shorter one will be sent", fields)
-    case .rejected: logger.error("a notification was rejected, and is dropped", fields)
+    case .rejected: logger.error("a notification was rejected, and its first event is dropped", fields)
     case .failed: if !Task.isCancelled { logger.warn("failed to send a notification; it will be sent again", fields) }
     }
   }

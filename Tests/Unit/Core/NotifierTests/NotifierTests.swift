@@ -231,4 +231,22 @@ private struct Bench {
   @Test(arguments: MessageFormat.allCases) func aWebhookThatTakesNothingBlocksNothing(_ format: MessageFormat) {
     #expect(deliver(30, as: format, limit: 0).isEmpty)
   }
+
+  @Test func anEventThatIsRejectedTakesNoOtherWithIt() {
+    let notices = ["a", "bad", "c", "d"].map { Observation(.periodic, id: $0, .failure, summary: "", name: $0, page: "") }
+    var notifier = Notifier(Bench.timing, delivered: [])
+    notifier.observe(notices, at: .zero)
+
+    var taken: [JSONValue] = []
+    for second in Int64(1)...60 {
+      guard let due = notifier.nextMessage(at: .seconds(second)) else { continue }
+      let message = MessageFormat.json.message(of: due, from: origin, mostBytes: notifier.mostBytes)
+      let names = message.body["Events"]?.arrayValue?.compactMap { $0["Name"] } ?? []
+      let isTaken = !names.contains("bad")
+      if isTaken { taken += names }
+      notifier.finish(isTaken ? message.ifTaken : message.ifRejected, at: .seconds(second))
+    }
+
+    #expect(taken == ["a", "c", "d"])
+  }
 }
