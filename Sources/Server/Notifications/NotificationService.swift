@@ -108,11 +108,22 @@ public actor NotificationService {
       let survey: ClusterSurvey = .init(state: state, now: server.now) {
         server.lastHealth(ofJob: $0.key) ?? JobHealth(of: $0, in: state, waits: waits)
       }
-      let servers: [Observation] = server.poolMembers.filter { $0.region == server.configuration.region }
-        .map { Observation(server: $0.name, status: $0.status) }
-      let own: Observation = .init(server: server.configuration.name, status: .alive)
-      return (survey.observations + servers + [own] + certificates().map(Observation.init), ContinuousClock.now - began)
+      let all = survey.observations + Self.servers(around: server) + certificates().map(Observation.init)
+      return (all, ContinuousClock.now - began)
     }
+  }
+
+  /// The servers of the region, each known by its Raft id.
+  private static func servers(around leader: Server) -> [Observation] {
+    let raft = leader.raftStatus
+    let members = leader.poolMembers.filter { $0.region == leader.configuration.region }
+    var all = members.map { Observation(server: $0.name, id: $0.id, status: $0.status) }
+    all.append(Observation(server: leader.configuration.name, id: raft.id, status: .alive))
+
+    // Gossip forgets a failed server when the others restart. It is still lost for as long as Raft counts on it.
+    let known = Set(all.map(\.fingerprint))
+    let peers = raft.peers.map { Observation(server: $0.address, id: $0.id, status: .failed) }
+    return all + peers.filter { !known.contains($0.fingerprint) }
   }
 
   private func serve(_ webhook: Webhook) async {
@@ -175,10 +186,12 @@ public actor NotificationService {
 }
 
 extension Observation {
-  fileprivate init(server name: String, status: ServerMember.Status) {
+  fileprivate init(server name: String, id: Identifier, status: ServerMember.Status) {
+    // Raft may know only the first half of an id.
+    let key: String = id.isNone ? name : "\(id.high)"
     let hasFailed: Bool = status == .failed
     self.init(
-      .node, id: "server/\(name)", hasFailed ? .problem : .fine,
+      .node, id: "server/\(key)", hasFailed ? .problem : .fine,
       summary: "Server \"\(name)\" " + (hasFailed ? "is lost" : status == .alive ? "is alive" : "has left"),
       cause: hasFailed ? "it does not answer the other servers" : "", name: name, page: "servers")
   }

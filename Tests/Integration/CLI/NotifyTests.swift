@@ -120,4 +120,44 @@ import Testing
       #expect(!JSON.text(JSONValue.array(receiver.events.withLock { $0 })).contains("password"))
     }
   }
+
+  @Test func aServerThatGossipHasForgottenIsStillLost() async throws {
+    try await Scratch.with { scratch in
+      let receiver = Receiver()
+      let http = try HTTPServer(configuration: .init(addresses: [.tcp(host: "127.0.0.1", port: 0)])) {
+        receiver.answer($0)
+      }
+      scratch.atEnd { await http.stop(drain: .zero) }
+      let address = try #require(try http.start().first)
+      let block = """
+        notify "ops" {
+          url           = "http://\(address)/"
+          alert_after   = "0s"
+          recover_after = "0s"
+          group_wait    = "0s"
+        }
+        """
+      let group = try ServerGroup(scratch, 3, serverSettings: block)
+      try await group.start()
+      let lost = group.servers[2]
+      let others = group.others(than: lost)
+      try await until("the others could elect a leader alone") {
+        for server in others where try await server.peers().count(where: { $0["Voter"] == true }) < 3 { return false }
+        return true
+      }
+
+      // After a power cut, one server stays away. The others have only its address.
+      for server in group.servers { try await server.kill() }
+      for server in others { try server.launch() }
+      let alert = try await eventually("it is reported", orSay: { group.logs }) {
+        receiver.events(of: .string(lost.rpcAddress)).first
+      }
+      #expect(alert["Status"] == "firing")
+
+      try await lost.start()
+      try await until("the same alert is resolved", orSay: { group.logs }) {
+        receiver.events.withLock { $0.contains { $0["ID"] == alert["ID"] && $0["Status"] == "resolved" } }
+      }
+    }
+  }
 }
