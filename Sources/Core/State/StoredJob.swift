@@ -18,6 +18,21 @@ public struct StoredJob: Sendable {
     public internal(set) var submission: Shared<JobSubmission>?
     /// What its tags stood for in its deployment.
     public internal(set) var images: [ResolvedImage] = []
+    /// The size of `spec` in the binary format, so that a reader can tell what encoding it will cost. It is not stored.
+    public let specBytes: Int
+
+    init(
+      spec: Shared<Job>, stable: Bool = false, isPromoted: Bool = false, tag: JobVersionTag? = nil,
+      submission: Shared<JobSubmission>? = nil, images: [ResolvedImage] = []
+    ) {
+      self.spec = spec
+      self.stable = stable
+      self.isPromoted = isPromoted
+      self.tag = tag
+      self.submission = submission
+      self.images = images
+      specBytes = spec.value.storedBytes
+    }
 
     /// The digests of a group, by image.
     public func images(of group: String) -> [String: String] {

@@ -50,33 +50,40 @@ extension Route {
   }
 }
 
-/// The counts that several routes share. A job's specification counts as one record for each group.
+/// The counts that several routes share. A job's specification counts for more the more groups and bytes it has.
 enum InlineRecords {
+  /// So much text, as of a template, is encoded in about the time of one record.
+  private static let bytesPerRecord: Int = 4 << 10
+  private static let tooMany: Int = Route.mostInlineRecords + 1
+
   /// The job that the path names, with its allocations, evaluations and deployments.
   static func ofJob(_ request: APIRequest, _ state: StateReader) -> Int {
     let key: JobKey = request.jobKey
-    let groups: Int = state.job(key)?.spec.value.taskGroups.count ?? 0
+    let specification: Int = state.job(key).map { records(in: $0.versions[0]) } ?? 0
     let allocations: Int = state.allocationsByJob[key]?.count ?? 0
     let evaluations: Int = state.evaluationsByJob[key]?.count ?? 0
     let deployments: Int = state.deploymentsByJob[key]?.count ?? 0
-    return groups + allocations + evaluations + deployments
+    return specification + allocations + evaluations + deployments
   }
 
   /// The jobs that have the query's prefix, which the command line looks up before most commands.
   static func ofJobList(_ request: APIRequest, _ state: StateReader) -> Int {
-    guard let range = request.namespaceRange(JobKey.init) else { return state.jobs.count }
-
-    var groups: Int = 0
-    for (key, job) in state.jobs.from(range.lowerBound) {
-      guard range.contains(key), groups <= Route.mostInlineRecords else { break }
-      groups += max(1, job.spec.value.taskGroups.count)
+    guard let range = request.namespaceRange(JobKey.init) else {
+      guard state.jobs.count <= Route.mostInlineRecords else { return tooMany }
+      return state.jobs.reduce(0) { sum, entry in sum + records(in: entry.value.versions[0]) }
     }
-    return groups
+
+    var sum: Int = 0
+    for (key, job) in state.jobs.from(range.lowerBound) {
+      guard range.contains(key), sum <= Route.mostInlineRecords else { break }
+      sum += records(in: job.versions[0])
+    }
+    return sum
   }
 
   /// The allocation that the path names, which is shown with its job.
   static func ofAllocation(_ request: APIRequest, _ state: StateReader) -> Int {
-    Identifier(request.parameter("id")).map { groups(inJobOf: $0, state) } ?? 0
+    Identifier(request.parameter("id")).map { records(inJobOf: $0, state) } ?? 0
   }
 
   /// The allocations of the node that the path names, each with its job.
@@ -84,12 +91,21 @@ enum InlineRecords {
     guard let node = Identifier(request.parameter("id")), let allocations = state.allocationsByNode[node] else {
       return 0
     }
-    guard allocations.count <= Route.mostInlineRecords else { return allocations.count }
+    guard allocations.count <= Route.mostInlineRecords else { return tooMany }
 
-    return allocations.reduce(0) { sum, entry in sum + groups(inJobOf: entry.key, state) }
+    return allocations.reduce(0) { sum, entry in sum + records(inJobOf: entry.key, state) }
   }
 
-  private static func groups(inJobOf allocation: Identifier, _ state: StateReader) -> Int {
-    state.allocation(allocation)?.value.job.value.taskGroups.count ?? 0
+  private static func records(inJobOf id: Identifier, _ state: StateReader) -> Int {
+    guard let allocation = state.allocation(id)?.value else { return 0 }
+
+    // An allocation can outlive its version, whose size is then unknown.
+    let index: UInt64? = allocation.job.value.jobModifyIndex
+    let version = state.job(allocation.jobKey)?.versions.first { $0.spec.value.jobModifyIndex == index }
+    return version.map(records) ?? tooMany
+  }
+
+  private static func records(in version: StoredJob.Version) -> Int {
+    max(1, version.spec.value.taskGroups.count) + version.specBytes / bytesPerRecord
   }
 }

@@ -52,6 +52,15 @@ import Testing
       #expect(try !runsInline(target), "\(target)")
     }
 
+    // One record can be large, too.
+    let text = String(repeating: "x", count: 256 << 10)
+    let large = job("large").replacing(#""Driver""#, with: #""Env": {"TEXT": "\#(text)"}, "Driver""#)
+    #expect(try await test.ask(.put, "/v1/jobs", large).status == 200)
+    #expect(try runsInline("/v1/job/web"))
+    for target in ["/v1/job/large", "/v1/jobs?meta=true", "/v1/jobs?namespace=*"] {
+      #expect(try !runsInline(target), "\(target)")
+    }
+
     for number in 0...Route.mostInlineRecords { #expect(try await test.register("job-\(number)").status == 200) }
     for target in ["/v1/jobs?prefix=web", "/v1/job/web/evaluations"] { #expect(try runsInline(target), "\(target)") }
     for target in ["/v1/jobs", "/v1/jobs?prefix=job", "/v1/jobs?prefix=web&namespace=*", "/v1/evaluations"] {
