@@ -274,7 +274,8 @@ import Testing
         let constraints = rules.map { "constraint {\n attribute = \"${meta.\($0)}\"\n value = \"yes\"\n}\n" }
         let group = "meta {\n\(meta.joined(separator: "\n"))\n}\n" + constraints.joined()
         try agent.scratch.write("site/web.hcl", Self.service("web", group: group))
-        try agent.scratch.write("site/shop.hcl", "name = \"shop\"\nnode_pool_config {\n default = \"default\"\n\(pools)\n}")
+        try agent.scratch.write(
+          "site/shop.hcl", "name = \"shop\"\nnode_pool_config {\n default = \"default\"\n\(pools)\n}")
       }
       func expectApplied(version: JSONValue) async throws {
         try await agent.succeeds("apply", "-detach", site)

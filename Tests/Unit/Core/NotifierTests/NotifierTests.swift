@@ -233,7 +233,9 @@ private struct Bench {
   }
 
   @Test func anEventThatIsRejectedTakesNoOtherWithIt() {
-    let notices = ["a", "bad", "c", "d"].map { Observation(.periodic, id: $0, .failure, summary: "", name: $0, page: "") }
+    let notices = ["a", "bad", "c", "d"].map {
+      Observation(.periodic, id: $0, .failure, summary: "", name: $0, page: "")
+    }
     var notifier = Notifier(Bench.timing, delivered: [])
     notifier.observe(notices, at: .zero)
 
