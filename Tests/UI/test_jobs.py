@@ -79,6 +79,41 @@ class JobTests(BrowserTest):
         self.button("Edit").click()
         expect(self.page.get_by_label("var.word")).to_have_value("tick")
 
+    def test_an_edit_does_not_silently_undo_a_later_change(self):
+        def run(word):
+            path = self.folder() / "typed.hcl"
+            path.write_text(SOURCE.replace('"word" {}', '"word" {}\nvariable "note" { default = "x" }'))
+            self.assertEqual(self.serai("job", "run", "-detach", "-var", f"word={word}", "-var", "note=", str(path)).returncode, 0)
+
+        def edit_again():
+            self.page.go_back()
+            self.button("Edit").click()
+
+        run("first")
+        self.visit("jobs/typed@default")
+        self.button("Edit").click()
+        expect(self.page.get_by_label("var.word")).to_have_value("first")
+        run("second")
+        edit_again()
+        expect(self.page.get_by_label("var.word")).to_have_value("second")
+
+        self.page.get_by_label("var.word").fill("mine")
+        run("third")
+        edit_again()
+        expect(self.page.get_by_label("var.word")).to_have_value("mine")
+        self.button("Plan").click()
+        self.see("Plan for typed")
+        self.see("is now at version 2")
+        self.button("Run").click()
+        self.see("Registered typed", ".toasts")
+        self.assertEqual(self.agent.call("GET", "/v1/job/typed/submission?version=3")["VariableFlags"], {"word": "mine", "note": ""})
+
+    def test_a_plan_is_not_green_if_the_job_would_wait(self):
+        self.visit("jobs/run")
+        self.write(json.dumps(shell_job("second", "true", "batch") | {"Dependency": {"Jobs": [{"Name": "first"}]}}))
+        self.button("Plan").click()
+        self.see("Not all of the job would start now")
+
     def test_a_terminal_runs_commands_and_their_files_are_shown(self):
         self.agent.register(shell_job("shell", "sleep 600"))
         self.visit(f"allocations/{self.allocations('shell', 'running')[0]['ID']}/task/exec")

@@ -79,6 +79,14 @@ class RegionTests(BrowserTest):
         finally:
             self.west.send_signal(signal.SIGCONT)
 
+    def test_a_plan_is_not_run_in_another_region(self):
+        self.visit("jobs/run")
+        self.button("Plan").click()
+        self.see("Plan for hello")
+        self.choose("west")
+        self.see("Run a job")
+        expect(self.button("Run")).to_have_count(0)
+
     def test_a_multiregion_deployment_is_started_and_unblocked(self):
         job = raw_job("both", "sleep 600")
         job["TaskGroups"][0]["Constraints"] = [{"LTarget": "${node.region}", "Operand": "=", "RTarget": "east"}]

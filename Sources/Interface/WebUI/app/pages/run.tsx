@@ -9,9 +9,10 @@ import { PlacementFailures } from "../components/placement";
 import { table } from "../components/table";
 import { APIError, call, jobRoute, messageOf, withQuery } from "../core/api";
 import { live } from "../core/live";
+import { jobDefinition } from "../core/queries";
 import { redraw } from "../core/redraw";
 import { denied } from "../core/rights";
-import { jobOf, jobPage, navigate, parameter, setParameters, splitName } from "../core/router";
+import { jobOf, jobPage, navigate, onNavigation, parameter, setParameters, splitName } from "../core/router";
 import { concreteNamespace, namespace, region, settings } from "../core/session";
 import { AllocationStub, Dictionary, Diff, Job, JobName, List, PlacementMetric, Submission } from "../core/types";
 import type { LineError } from "../vendor/editor";
@@ -21,6 +22,8 @@ interface Plan {
   JobModifyIndex: number;
   Warnings: string;
   FailedTGAllocs: Dictionary<PlacementMetric>;
+  WaitReasons?: Dictionary<string>;
+  HasUnlistedChanges?: boolean;
   Annotations: { DesiredTGUpdates: Dictionary<Record<string, number>>; PreemptedAllocs: List<AllocationStub> } | null;
 }
 
@@ -34,9 +37,11 @@ interface Draft {
   origin?: JobName;
   /** Until the source of `origin` has come: why not, or "" while it is asked for. */
   missing?: string;
+  /** What `origin` was when it was loaded. */
+  original?: { index: number; content: string; variables: Record<string, string> };
   failure?: string;
   errors?: LineError[];
-  planned?: { job: Job; submission: Submission; plan: Plan };
+  planned?: { job: Job; submission: Submission; plan: Plan; region: string };
 }
 
 const example = `variable "greeting" {
@@ -71,8 +76,20 @@ const changes: Record<string, string> = {
   Migrate: "to migrate", Stop: "to stop", Ignore: "unchanged",
 };
 
-/** By the job being edited; "" for a new one. They outlast a visit to another page. */
+/** What a plan may wait for although all will be placed. */
+const stepsOfRollout = ["deployment", "disruption-budget", "template-halt", "evaluation"];
+
+/** By the job being edited; "" for a new one. What was typed outlasts a visit to another page. */
 const drafts = new Map<string, Draft>();
+
+const contentOf = (draft: Draft): string => JSON.stringify([draft.source, draft.variableFile, draft.variables]);
+
+// A draft in which nothing was typed is only a copy, and the next edit must begin with the job as it is then.
+onNavigation(() => {
+  for (const [key, draft] of drafts) {
+    if (draft.missing !== undefined || draft.original?.content === contentOf(draft)) drafts.delete(key);
+  }
+});
 
 async function load(draft: Draft, name: JobName): Promise<void> {
   const job = await call<Job>("GET", jobRoute(name));
@@ -83,6 +100,15 @@ async function load(draft: Draft, name: JobName): Promise<void> {
     if (!(error instanceof APIError) || error.status !== 404) throw error;
     draft.source = JSON.stringify({ ...job, Stop: false }, null, 2);
   }
+  draft.original = { index: job.JobModifyIndex, content: contentOf(draft), variables: { ...draft.variables } };
+}
+
+/** Warns if running the draft would undo what somebody has done since it was loaded. */
+function outdated({ origin, original }: Draft): Content {
+  const job = origin && original && jobDefinition(origin).data;
+  return job && job.JobModifyIndex > (original?.index ?? 0) && (
+    <Notice tone="warning">The job has changed since this text was loaded, and is now at version {job.Version}. Running this text undoes that change. Reload in the editor discards your edits.</Notice>
+  );
 }
 
 function draftFor(edited: string): Draft {
@@ -120,7 +146,8 @@ async function parse(submission: Submission, space: string): Promise<Job> {
 }
 
 async function makePlan(draft: Draft): Promise<void> {
-  const given = declaredVariables(draft.source).filter((name) => draft.variables[name]);
+  // An empty field keeps the default, unless the job was run with an empty value.
+  const given = declaredVariables(draft.source).filter((name) => draft.variables[name] || draft.original?.variables[name] === "");
   const submission: Submission = {
     Source: draft.source,
     Format: draft.source.trimStart().startsWith("{") ? "json" : "hcl2",
@@ -137,7 +164,7 @@ async function makePlan(draft: Draft): Promise<void> {
     if (!job.ID) throw new Error("The job has no ID.");
     showRegionOf(job);
     const plan = await call<Plan>("POST", jobRoute(job, "/plan"), { Job: job, Diff: true });
-    draft.planned = { job, submission, plan };
+    draft.planned = { job, submission, plan, region: region.value };
   } catch (error) {
     draft.failure = messageOf(error);
     draft.errors = lineErrors(draft.failure, draft.source);
@@ -164,14 +191,17 @@ function planView(draft: Draft, { job, submission, plan }: NonNullable<Draft["pl
   }
   const preempted = plan.Annotations?.PreemptedAllocs ?? [];
   const isPlaced = Object.keys(plan.FailedTGAllocs ?? {}).length === 0;
+  const startsNow = isPlaced && Object.values(plan.WaitReasons ?? {}).every((code) => stepsOfRollout.includes(code));
+  const headline = startsNow ? `Everything can be placed, in namespace ${job.Namespace}.` : "Not all of the job would start now.";
   const actions = [
     <Action label="Back to the editor" run={async () => (draft.planned = undefined)} />,
     <Action label="Run" tone="primary" denied={denied(["submit-job", "register-job"], job.Namespace)} run={run} />,
   ];
   return (
     <Page title={`Plan for ${job.ID}`} trail={[["Jobs", "/ui/jobs"]]} actions={actions}>
-      <Notice tone={isPlaced ? "good" : "warning"}>
-        {isPlaced ? `Everything can be placed, in namespace ${job.Namespace}.` : <PlacementFailures failures={plan.FailedTGAllocs} />}
+      <div>{outdated(draft)}</div>
+      <Notice tone={startsNow ? "good" : "warning"}>
+        {isPlaced ? headline : <PlacementFailures failures={plan.FailedTGAllocs} />}
       </Notice>
       {plan.Warnings && <Notice tone="warning"><div class="lines">{plan.Warnings.trim().replace(/\n+/g, "\n")}</div></Notice>}
       {Object.entries(plan.Annotations?.DesiredTGUpdates ?? {}).map(([group, counts]) => (
@@ -188,7 +218,11 @@ function planView(draft: Draft, { job, submission, plan }: NonNullable<Draft["pl
           })}
         </Section>
       )}
-      <Section title="Changes"><DiffView diff={plan.Diff} job={job} isAsWritten={submission.Format === "hcl2"} /></Section>
+      <Section title="Changes">
+        {plan.HasUnlistedChanges
+          ? <p>The job changes in a way that is not listed, such as an empty value or the order of blocks.</p>
+          : <DiffView diff={plan.Diff} job={job} isAsWritten={submission.Format === "hcl2"} />}
+      </Section>
     </Page>
   );
 }
@@ -205,6 +239,8 @@ function variablesView(draft: Draft): Content {
 
 export function runPage(): JSX.Element {
   const draft = draftFor(parameter("edit"));
+  // A plan says nothing about another region, where Run would go.
+  if (draft.planned?.region !== region.value) draft.planned = undefined;
   if (draft.planned) return planView(draft, draft.planned);
   const reload = draft.origin && <Action label="Reload" run={async () => drafts.delete(parameter("edit"))} />;
   const title = draft.origin ? `Edit ${draft.origin.ID}` : "Run a job";
@@ -225,6 +261,7 @@ export function runPage(): JSX.Element {
   ];
   return (
     <Page title={title} trail={[["Jobs", "/ui/jobs"]]} actions={actions}>
+      <div>{outdated(draft)}</div>
       <div>{draft.failure && <Notice tone="bad"><pre class="plain">{draft.failure}</pre></Notice>}</div>
       <div class="split">
         <Editor key={parameter("edit")} label="Job source" text={draft.source} errors={draft.errors} change={edit} />
