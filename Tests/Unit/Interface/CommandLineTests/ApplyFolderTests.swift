@@ -1,6 +1,7 @@
 import Codec
 import Glibc
 import HCL
+import HTTP
 import TestKit
 import Testing
 

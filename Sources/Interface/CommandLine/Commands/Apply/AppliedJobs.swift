@@ -108,7 +108,7 @@ struct AppliedJobs {
 
     var found: [Leftover] = []
     for namespace in namespaces.sorted() {
-      let context = "-prune needs the variable \(Self.path) of namespace \"\(namespace)\""
+      let context = "-prune needs the variable \(Self.path) of namespace \"\(namespace)\", which cannot be read"
       let ledger = try CommandFailure.wrapping(context) { try self.ledger(of: namespace) }
       for (item, text) in ledger.entries where item.hasPrefix(Self.jobPrefix) {
         let key: JobIdentity = .init(namespace, String(item.dropFirst(Self.jobPrefix.count)))
