@@ -114,6 +114,15 @@ class JobTests(BrowserTest):
         self.button("Plan").click()
         self.see("Not all of the job would start now")
 
+    def test_a_double_click_launches_once(self):
+        self.agent.register(shell_job("yearly", "true", "batch") | {"Periodic": {"Enabled": True, "Specs": ["0 0 29 2 *"], "SpecType": "cron"}})
+        launches = []
+        self.page.on("request", lambda request: launches.append(request) if "/periodic/force" in request.url else None)
+        self.visit("jobs/yearly@default")
+        self.button("Launch now").dblclick()
+        self.see("Launched", ".toasts")
+        self.assertEqual(len(launches), 1)
+
     def test_a_terminal_runs_commands_and_their_files_are_shown(self):
         self.agent.register(shell_job("shell", "sleep 600"))
         self.visit(f"allocations/{self.allocations('shell', 'running')[0]['ID']}/task/exec")

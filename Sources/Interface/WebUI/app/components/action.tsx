@@ -123,9 +123,11 @@ export function Action(action: ActionProps): JSX.Element {
     replaceAddress(action.opensOver);
     void attempt(() => begin(action));
   }
+  // The second click of a double click would launch a job twice.
+  const press = (event: MouseEvent): unknown => event.detail <= 1 && attempt(() => begin(action));
   // Unlike `disabled`, this leaves the reason within reach of keyboards and fingers.
   return (
-    <button type="button" class={action.tone} aria-disabled={action.denied ? "true" : undefined} title={action.denied} onClick={() => attempt(() => begin(action))}>
+    <button type="button" class={action.tone} aria-disabled={action.denied ? "true" : undefined} title={action.denied} onClick={press}>
       {action.icon && <Icon name={action.icon} />}{action.label}
     </button>
   );
