@@ -150,9 +150,15 @@ import Testing
       for server in group.servers { try await server.kill() }
       for server in others { try server.launch() }
       let alert = try await eventually("it is reported", orSay: { group.logs }) {
-        receiver.events(of: .string(lost.rpcAddress)).first
+        // On a busy host it may have been reported by its name before, and is then not reported again.
+        (receiver.events(of: .string(lost.rpcAddress)) + receiver.events(of: .string("\(lost.label).global"))).first
       }
       #expect(alert["Status"] == "firing")
+
+      let id = try #require(alert["ID"]?.stringValue)
+      try await until("another leader would know of it") {
+        try await others[0].serai("var", "get", "-item", "delivered", "serai/notify/ops").output.contains(id)
+      }
 
       try await lost.start()
       try await until("the same alert is resolved", orSay: { group.logs }) {

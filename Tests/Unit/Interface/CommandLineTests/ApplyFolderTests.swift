@@ -1,7 +1,7 @@
 import Codec
-import Glibc
 import HCL
 import HTTP
+import Linux
 import TestKit
 import Testing
 
@@ -109,19 +109,17 @@ import Testing
     let folder = try TemporaryFolder(files: ["a.hcl": jobspec, "base.vars.json": #"{"tag": "1", "note": "${x}"}"#])
 
     // What a shell makes of `-var-file <(…)`.
-    var ends: [Int32] = [-1, -1]
-    let status = pipe(&ends)
-    try #require(status == 0)
-    defer { close(ends[0]) }
-    let later = "tag = \"2\"\n"
-    let written = write(ends[1], later, later.utf8.count)
-    close(ends[1])
-    try #require(written == later.utf8.count)
+    let ends = try Pipe().release()
+    let reader = FileDescriptor(adopting: ends.read)
+    let writer = FileDescriptor(adopting: ends.write)
+    try writer.writeAll(Array("tag = \"2\"\n".utf8))
+    try writer.close()
 
-    let files = ["-var-file", folder.file("base.vars.json"), "-var-file", "/dev/fd/\(ends[0])"]
+    let files = ["-var-file", folder.file("base.vars.json"), "-var-file", "/dev/fd/\(reader.number)"]
     let (outcome, agent) = try await FakeAgent.run(
       [command, "-detach"] + files + [folder.path + file],
       ["PUT /v1/job/a/plan": [#"{"Diff": {"Type": "Added"}}"#], "PUT /v1/jobs": ["{}"]])
+    try reader.close()
 
     let place = try #require(agent.asked.firstIndex { $0.hasPrefix("PUT /v1/jobs") }, "\(outcome)")
     #expect(try agent.body(place)["Job"]?["Meta"]?["tag"] == "2")
