@@ -1,5 +1,7 @@
 import Codec
 import HCL
+import HTTP
+import Linux
 import TestKit
 import Testing
 
@@ -99,5 +101,43 @@ import Testing
     ]
     let (outcome, _) = try await FakeAgent.run(["apply", "-dry-run", folder.path], answers)
     #expect(outcome.status == status, "\(outcome)")
+  }
+
+  @Test(arguments: [("apply", ""), ("run", "/a.hcl")])
+  func variableFilesAreReadOnceAndStoredAsOne(command: String, file: String) async throws {
+    let jobspec = "variable \"tag\" {}\nvariable \"note\" {}\njob \"a\" {\n meta { tag = var.tag }\n}"
+    let folder = try TemporaryFolder(files: ["a.hcl": jobspec, "base.vars.json": #"{"tag": "1", "note": "${x}"}"#])
+
+    // What a shell makes of `-var-file <(…)`.
+    let ends = try Pipe().release()
+    let reader = FileDescriptor(adopting: ends.read)
+    let writer = FileDescriptor(adopting: ends.write)
+    try writer.writeAll(Array("tag = \"2\"\n".utf8))
+    try writer.close()
+
+    let files = ["-var-file", folder.file("base.vars.json"), "-var-file", "/dev/fd/\(reader.number)"]
+    let (outcome, agent) = try await FakeAgent.run(
+      [command, "-detach"] + files + [folder.path + file],
+      ["PUT /v1/job/a/plan": [#"{"Diff": {"Type": "Added"}}"#], "PUT /v1/jobs": ["{}"]])
+    try reader.close()
+
+    let place = try #require(agent.asked.firstIndex { $0.hasPrefix("PUT /v1/jobs") }, "\(outcome)")
+    #expect(try agent.body(place)["Job"]?["Meta"]?["tag"] == "2")
+    #expect(try agent.body(place)["Submission"]?["Variables"] == "note = \"$${x}\"\ntag = \"2\"\n")
+  }
+
+  @Test func pruningIsRefusedIfTheOwnersCannotBeRead() async throws {
+    let folder = try TemporaryFolder(files: ["a.hcl": "job \"a\" {}"])
+    let answers: [String: [FakeAgent.Answer]] = [
+      "PUT /v1/job/a/plan": [#"{"Diff": {"Type": "Added"}}"#], "PUT /v1/jobs": ["{}"], "GET /v1/vars": ["[]"],
+      "GET /v1/var/serai/applied": [.init("Permission denied", status: .forbidden)],
+    ]
+
+    let (pruning, agent) = try await FakeAgent.run(["apply", "-prune", folder.path], answers)
+    #expect(pruning.status == 1 && pruning.errors.contains("-prune needs the variable"), "\(pruning)")
+    #expect(!agent.asked.contains { $0.hasPrefix("PUT /v1/jobs") })
+
+    let (plain, _) = try await FakeAgent.run(["apply", folder.path], answers)
+    #expect(plain.status == 0, "\(plain)")
   }
 }
