@@ -119,8 +119,15 @@ struct DiskDecision {
     let spec: Job = job.spec.value
     guard !spec.isLongRunning else { return false }
 
+    // Suspended work has saved its state in order to resume, also under a version that raises its priority or attempts.
+    if holder.isSuspended { return false }
+
+    // The earlier version goes on while a dependency holds the current version back.
+    let continuing: UInt64? = job.isHeldByDependency ? job.dependencies?.value.precedingVersion : nil
+    let isScheduled: Bool = holder.runs(spec) || continuing != nil && holder.job.value.version == continuing
+
     // A new version is new work, but for what it has interrupted. A gang repeats the work of all its members.
-    guard holder.runs(spec) else { return holder.stopReason != .updated }
+    guard isScheduled else { return holder.stopReason != .updated }
     return holder.hasSucceeded && (spec.gang != true || job.status == .dead)
   }
 

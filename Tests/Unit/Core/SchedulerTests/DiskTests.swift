@@ -22,12 +22,14 @@ import Testing
   private func adopted(_ job: Job) throws -> (ServingCluster, holder: StoredAllocation) {
     var earlier = job
     earlier.taskGroups[0].ephemeralDisk?.required = nil
+    earlier.taskGroups[0].checkpoint = nil
     var web = try ServingCluster(earlier)
     let holder = web.live[0]
     try web.report(holder) { $0.taskStates["main"]?.startedAt = Timestamp(nanoseconds: 1) }
 
     for var node in web.cluster.reader.nodes.map(\.value.value) {
       node.attributes[Node.diskOrdersAttribute] = "true"
+      node.attributes[Node.checkpointAttribute] = "true"
       try web.cluster.add(node)
     }
     try web.run(job)
@@ -51,6 +53,36 @@ import Testing
     try web.reach(.ready, in: new)
     #expect(web.current(new).diskOrder?.action == .use && !web.current(old).retainsDisk)
     #expect(web.disk?.nodeID == new.nodeID && web.disk?.generation == 2 && web.disk?.lastLoss == nil)
+  }
+
+  /// A batch job that saves checkpoints, and whose only allocation holds the disk.
+  private func training() throws -> (ServingCluster, Job, holder: StoredAllocation) {
+    var training = job("a", migrate: true)
+    training.type = .batch
+    training.update = nil
+    training.editGroup { group in
+      group.update = nil
+      group.checkpoint = Checkpoint()
+      group.checkpoint?.notice = .minutes(1)
+      group.checkpoint?.attempts = 0
+    }
+
+    let (web, holder) = try adopted(training)
+    return (web, training, holder)
+  }
+
+  @Test(arguments: [EndCause.timedOut, .succeeded]) func onlySuspendedWorkKeepsItsDiskInANewVersion(end: EndCause)
+    throws
+  {
+    var (web, job, old) = try training()
+    try web.cluster.report(old.id, .complete, cause: end)
+    try web.decideDisks()
+
+    job.editGroup { $0.checkpoint?.attempts = 5 }
+    try web.run(job)
+    #expect(web.live.count == 1)
+    try web.decideDisks()
+    #expect((web.live.first?.diskOrder?.source == old.id) == (end == .timedOut))
   }
 
   @Test func aSecondUpdateWaitsForTheCapacityOnTheNodeOfItsDisk() throws {
