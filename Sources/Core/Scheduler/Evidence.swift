@@ -57,7 +57,11 @@ package struct Evidence {
   }
 
   private func hasBatchResults(_ job: StoredJob) -> Bool {
-    !job.spec.value.isLongRunning && (!job.isStopped || includes(job.key))
+    if job.spec.value.isLongRunning { return false }
+
+    // A stop does not undo a success, so a job that is kept beyond its time keeps the allocations that prove it.
+    let isKept: Bool = includes(job.key) || job.spec.value.isRowOfSweep || job.versions.contains { $0.tag != nil }
+    return !job.isStopped || isKept
   }
 
   /// Finished allocations say that the work is done. A new version does all the work again, unless it only stops the job or

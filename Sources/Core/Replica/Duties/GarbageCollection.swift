@@ -112,7 +112,7 @@ struct GarbageCollection {
       guard force || age >= configuration.jobGCThreshold.count else { continue }
       if !force, isLastFailedLaunch(job, state) { continue }
       if isNeededBySweep(job, age: age, state) { continue }
-      if job.isStopped {
+      if job.isStopped, !job.spec.value.isRowOfSweep {
         guard evaluations.allSatisfy({ goingEvaluations.contains($0.value.id) }),
           allocations.allSatisfy({ goingAllocations.contains($0.value.id) })
         else { continue }

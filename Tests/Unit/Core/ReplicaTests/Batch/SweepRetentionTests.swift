@@ -38,13 +38,23 @@ import Testing
     #expect(cluster.stored("p/row") == nil)
   }
 
-  @Test func theJobOfARowOutlastsOtherDispatches() throws {
+  @Test func aStoppedRowKeepsTheProofOfItsSuccess() throws {
     var cluster: PlayedCluster = try finishedSweep()
+    cluster.stop("p/row")
+    cluster.duties.garbage.force()
+    cluster.work()
+
+    #expect(cluster.placed.filter(\.hasSucceeded).map(\.jobKey.id) == ["p/row"])
+  }
+
+  @Test(arguments: [false, true]) func theJobOfARowOutlastsOtherDispatches(isStopped: Bool) throws {
+    var cluster: PlayedCluster = try finishedSweep()
+    if isStopped { cluster.stop("p/row") }
     for node in cluster.clients.keys { cluster.clients[node] = nil }
 
     cluster.run(for: .hours(6 * 24))
     #expect(cluster.stored("p/plain") == nil && cluster.stored("p/row") != nil)
     cluster.run(for: .hours(2 * 24))
-    #expect(cluster.stored("p/row") == nil)
+    #expect(cluster.stored("p/row") == nil && cluster.placed.isEmpty)
   }
 }
