@@ -67,16 +67,33 @@ extension StateReader {
 
   /// The job that was launched from `parent` last. It visits them all.
   public func lastChild(of parent: JobKey) -> StoredJob? {
-    (jobsByParent[parent] ?? OrderedTable()).lazy.compactMap { self.jobs[JobKey(parent.namespace, $0.key.text)] }
+    // A purge leaves a job's launches behind. They say nothing about the next job of that name.
+    let registered: UInt64 = jobs[parent]?.spec.value.createIndex ?? 0
+
+    return children(of: parent).filter { $0.spec.value.createIndex ?? 0 > registered }
       .max { ($0.spec.value.createIndex ?? 0) < ($1.spec.value.createIndex ?? 0) }
+  }
+
+  /// Returns the oldest launch that the next launch of `parent` would overlap. It visits them all.
+  public func unfinishedChild(of parent: JobKey) -> StoredJob? {
+    children(of: parent).filter { $0.status != .dead || isStopping($0) }
+      .min { ($0.spec.value.createIndex ?? 0) < ($1.spec.value.createIndex ?? 0) }
+  }
+
+  /// A job is dead as soon as its allocations are told to stop, but their tasks may run for their `kill_timeout`.
+  private func isStopping(_ job: StoredJob) -> Bool {
+    allocations(ofJob: job.key).contains {
+      $0.value.clientStatus == .running && node($0.value.nodeID)?.value.status == .ready
+    }
+  }
+
+  private func children(of parent: JobKey) -> [StoredJob] {
+    (jobsByParent[parent] ?? OrderedTable()).compactMap { name, _ in jobs[JobKey(parent.namespace, name.text)] }
   }
 
   /// The jobs launched from `parent` that were unfinished at some time after a log index. It visits them all.
   public func children(of parent: JobKey, unfinishedAfter index: UInt64) -> [StoredJob] {
-    (jobsByParent[parent] ?? OrderedTable()).compactMap { name, _ in
-      guard let child = jobs[JobKey(parent.namespace, name.text)] else { return nil }
-      return wasUnfinished(child, after: index) ? child : nil
-    }
+    children(of: parent).filter { wasUnfinished($0, after: index) }
   }
 
   private func wasUnfinished(_ job: StoredJob, after index: UInt64) -> Bool {

@@ -107,7 +107,19 @@ extension JobHealth {
       .compactMap { state.job(JobKey(key.namespace, $0.key.text)) }
       .sorted { ($0.spec.value.createIndex ?? 0) < ($1.spec.value.createIndex ?? 0) }
 
-    for launch in launches.suffix(2).reversed() {
+    // After `job periodic force`, the launch that holds up the schedule is not the last, and the last may have succeeded.
+    let prohibitsOverlap: Bool = parent.spec.value.periodic?.prohibitOverlap == true
+    let unfinished: StoredJob? = prohibitsOverlap ? state.unfinishedChild(of: key) : nil
+    let recent: [StoredJob] = launches.suffix(2).reversed().filter { $0.key != unfinished?.key }
+
+    if unfinished == nil, let excess = Self.excessThatSkips(parent, after: launches.last, state) {
+      status = .blocked
+      reason = "its launches are skipped: \(excess)"
+      waitReason = .quota
+      return
+    }
+
+    for launch in [unfinished].compactMap(\.self) + recent {
       if launch.spec.value.launchesChildren { return }
       var health = JobHealth(of: launch, in: state, waits: waits)
 
@@ -120,10 +132,7 @@ extension JobHealth {
         health.status = .blocked
       }
 
-      let isNewest: Bool = launch.key == launches.last?.key
-      if isOverdue || health.status == .blocked, isNewest, launch.status != .dead,
-        parent.spec.value.periodic?.prohibitOverlap == true
-      {
+      if isOverdue || health.status == .blocked, launch.key == unfinished?.key, launch.status != .dead {
         let skipping: String =
           "later launches are skipped until it ends; `serai job stop \(launch.key.asCommandTarget)` ends it"
         reason = "launch \"\(launch.key.id)\" still runs, and \(skipping)"
@@ -138,6 +147,21 @@ extension JobHealth {
       waitReason = health.waitReason
       return
     }
+  }
+
+  /// Returns the storage limit that would refuse a launch now, if the last launch that was due has made no job.
+  private static func excessThatSkips(_ parent: StoredJob, after last: StoredJob?, _ state: StateReader)
+    -> StorageExcess?
+  {
+    guard parent.spec.value.isPeriodic, parent.lastLaunch.nanoseconds > last?.spec.value.submitTime ?? 0 else {
+      return nil
+    }
+
+    var launch: ChildJobLaunch = .init()
+    launch.namespace = parent.key.namespace
+    launch.parentID = parent.key.id
+    launch.evaluations = [Evaluation()]
+    return state.storageExcess(of: .childJobLaunch(launch), region: parent.spec.value.region ?? "global")
   }
 }
 

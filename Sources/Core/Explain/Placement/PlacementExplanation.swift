@@ -29,7 +29,8 @@ public struct PlacementExplanation {
     response.namespace = key.namespace
     response.index = state.index
     if let reason = whyNothingRuns(stored) {
-      response.reasons = [reason]
+      // A periodic job is blocked or failing by its launches.
+      response.reasons = [reason, JobHealth(of: stored, in: state, waits: report).reason].filter { !$0.isEmpty }
       return response
     }
 

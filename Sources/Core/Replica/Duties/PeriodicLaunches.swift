@@ -111,7 +111,7 @@ public struct PeriodicLaunches: Sendable {
     skipped.namespace = key.namespace
     skipped.parentID = key.id
     skipped.launchTime = moment
-    if tracked.prohibitsOverlap, let running = Self.runningChild(of: key, state) {
+    if tracked.prohibitsOverlap, let running = state.unfinishedChild(of: key)?.key.id {
       return .skip(
         skipped, "skipped launching periodic job \"\(key)\": \"\(running)\" is still running and overlap is prohibited")
     }
@@ -121,14 +121,6 @@ public struct PeriodicLaunches: Sendable {
       return .skip(skipped, "skipped launching periodic job \"\(key)\": \(excess)")
     }
     return .launch(launch)
-  }
-
-  /// A child that has not ended.
-  private static func runningChild(of key: JobKey, _ state: StateReader) -> String? {
-    for (name, _) in state.jobsByParent[key] ?? OrderedTable() {
-      if let child = state.job(JobKey(key.namespace, name.text)), child.status != .dead { return name.text }
-    }
-    return nil
   }
 
   /// The entry that launches a periodic job for a time. Where that second has its launch already, by hand or by the job's
