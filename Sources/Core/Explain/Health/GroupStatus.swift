@@ -301,11 +301,15 @@ final class GroupStatus {
     let holds = waits.filter { $0.code != .evaluation && !$0.isOfPlacement }
     let hold: String? = sentence(for: holds)
     if let ended, ended.hasRunOutOfTime {
-      note(HealthCondition(.fault, LegacyText.outOfTime, of: ended.id))
+      let remedy: String = ended.isSuspended ? hold.map { "; " + $0 } ?? "" : ""
+      note(HealthCondition(.fault, LegacyText.outOfTime + remedy, of: ended.id))
     } else if let ended, hasFailed || job.status == .dead {
       note(HealthCondition(.fault, hold ?? Self.end(of: ended), of: ended.id), explaining: holds.first?.code)
     } else if job.status == .dead, isBatch, let stopped = BatchProgress(of: job.spec.value, all).unfinished.last {
       note(HealthCondition(.fault, hold ?? "its work was cut short: \(stopped.desiredDescription)", of: stopped.id))
+    } else if job.status == .dead, job.spec.value.type == .batch, queued > 0 {
+      let remedy: String = "`serai job eval \(job.key.asCommandTarget)` queues it again"
+      note(HealthCondition(.fault, "its evaluation was deleted before all its work was placed; \(remedy)"))
     } else if job.status == .dead, isBatch {
       // Its allocations were collected.
       counts.wanted = 0
@@ -324,6 +328,9 @@ final class GroupStatus {
     let evaluations = state.evaluations(ofJob: job.key)
     if evaluations.contains(where: { $0.value.status == .pending && $0.value.triggeredBy == .jobRegister }) {
       note(HealthCondition(.waiting, "the scheduler has not looked at it yet"))
+    } else if job.status == .dead, job.spec.value.parentKey != nil, !evaluations.isEmpty {
+      // A launch that has ended looks at no node any more, so its wait reason would claim that none is ready.
+      note(HealthCondition(.unplaced, "it runs on no node: none was ready and feasible when it was launched"))
     } else if !isBatch || !evaluations.isEmpty {
       noteLack(.unplaced, "it runs on no node")
     }

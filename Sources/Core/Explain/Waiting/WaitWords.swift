@@ -204,8 +204,20 @@ struct WaitWords {
       ?? Self.highestPriority
     guard reservation.priority + (needsMore ? 1 : 0) <= highest else { return start + cause }
 
-    return start + cause
-      + "; to start sooner, raise this job's priority \(needsMore ? "above" : "to") \(reservation.priority)"
+    return start + cause + "; to start sooner, "
+      + raisingPriority(to: "\(needsMore ? "above" : "to") \(reservation.priority)")
+  }
+
+  /// A launch cannot be registered again, and a new version of a batch job repeats its work.
+  private func raisingPriority(to target: String) -> String {
+    if let parent = job.spec.value.parentKey {
+      return "raise the priority of job \"\(parent.id)\" \(target), stop this launch and launch it again"
+    }
+
+    let hasCompleted: Bool = state.activity[job.key]?.groups.contains { $0.complete > 0 } == true
+    let repeatsWork: Bool = job.spec.value.type == .batch && hasCompleted
+    return "raise this job's priority \(target)"
+      + (repeatsWork ? ", which also runs its completed instances again" : "")
   }
 
   private func dependency(_ links: [DependencyLink]) -> String {

@@ -67,6 +67,7 @@ import Testing
     #expect(others.map { $0.allocation(includingJob: false).isSuspended } == (gang ? [true, true, true] : [false]))
     #expect(attempts().count == 3 && attempts().allSatisfy(\.isClientTerminal) && cluster.violations == [])
     #expect(cluster.health("train").waitReason == .notRescheduled)
+    #expect(cluster.health("train").reason.contains("raise its attempts"))
     #expect(cluster.health("train").status == (gang ? .failed : .degraded))
   }
 

@@ -9,6 +9,35 @@ import Testing
 @testable import Replica
 
 @Suite struct WaitReasonTests {
+  @Test func theAdviceOnAReservationSuitsTheJob() throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(work("long", slots: 3, seconds: 3600), work("large", slots: 4))
+    try cluster.submit(work("plain"), work("p", job: "parameterized {}"))
+    cluster.dispatch("p", as: "p/1")
+    #expect(cluster.health("plain").reason.hasSuffix("raise this job's priority above 50"))
+    #expect(cluster.health("p/1").reason.contains(#"raise the priority of job "p" above 50, stop this launch"#))
+
+    cluster = PlayedCluster.batch()
+    try cluster.submit(work("long", slots: 3, seconds: 3600), work("begun", count: 2))
+    try cluster.submit(work("large", slots: 4, job: "priority = 60"))
+    cluster.run(for: .minutes(2))
+    #expect(cluster.health("begun").reason.hasSuffix("above 60, which also runs its completed instances again"))
+  }
+
+  @Test func aJobWhoseBlockedEvaluationWasDeletedIsNotComplete() throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(work("large", slots: 5))
+    try cluster.configure(#"{"PauseEvalBroker": true}"#)
+
+    var reaping = Reaping()
+    reaping.evaluations = cluster.reader.evaluations(ofJob: JobKey("default", "large")).map(\.value)
+      .filter { $0.status == .blocked }.map(\.id)
+    cluster.propose(.reaping(reaping))
+    try cluster.configure(#"{"PauseEvalBroker": false}"#)
+
+    #expect(cluster.health("large").status == .failed && cluster.health("large").reason.contains("serai job eval"))
+  }
+
   /// What health, `job why` and the queue say, if they agree.
   private func reason(of id: String, _ cluster: PlayedCluster) throws -> WaitCode {
     let code = cluster.health(id).waitReason
