@@ -43,7 +43,9 @@ package enum Outcome: Equatable {
       switch ofRun(launch, goal, state) {
       case .met: continue
       case .waiting(let clause): return .waiting("has a launch, \"\(launch.key.id)\", that \(clause)")
-      case .impossible(let clause): return .impossible("has a launch, \"\(launch.key.id)\", that \(clause)")
+      case .impossible(let clause):
+        return .impossible(
+          "has a launch, \"\(launch.key.id)\", that \(clause); launch that work again first, as a new wait ignores it")
       }
     }
     return .met
@@ -62,6 +64,9 @@ package enum Outcome: Equatable {
     if stored.dependencies?.value.failed.isEmpty == false { return .impossible("has a dependency that failed") }
     if !job.isLongRunning, job.taskGroups.contains(where: { isCutShort($0, of: stored, byGroup[$0.name] ?? []) }) {
       return .impossible("was scaled to 0 before it had succeeded")
+    }
+    if job.isLongRunning, !stored.isStopped, job.taskGroups.allSatisfy({ $0.count == 0 }) {
+      return .waiting("is scaled to 0")
     }
     let isReached: Bool = job.taskGroups.allSatisfy { reaches(goal, $0, of: job, byGroup[$0.name] ?? [], state) }
     if isReached, !stored.isHeldByDependency, !(stored.isStopped && job.isLongRunning) { return .met }

@@ -11,7 +11,7 @@ extension SchedulingRun {
       if let reason = gate.waitReason(of: group) { waits.add(reason, to: group.name) }
     }
     if gate.holdsJob {
-      goBack(to: gate.progress.precedingVersion)
+      goBack(to: gate.progress.precedingVersion.flatMap { continues(version: $0) ? $0 : nil })
       let begun: Set<String> = Set(
         state.allocations(ofJob: key).filter { [job] in job?.value.isLongRunning == true || $0.value.job === job }
           .map(\.value.groupName))
@@ -28,5 +28,13 @@ extension SchedulingRun {
         DeploymentStatusChange(active.id, .cancelled, "Cancelled due to newer version of job"))
     }
     return result
+  }
+
+  /// Whether an earlier version is still scheduled while the current version waits. Batch work that has never left the queue
+  /// is not: it would run with the mistake that the user has corrected, and then the current version would run too.
+  private func continues(version: UInt64) -> Bool {
+    guard let earlier = state.job(key)?.version(version)?.spec.value, !earlier.isLongRunning else { return true }
+
+    return state.allocations(ofJob: key).contains { !$0.value.isTerminal || $0.value.runs(earlier) }
   }
 }

@@ -90,6 +90,7 @@ import Testing
     cluster.run(for: .minutes(10))
     #expect(cluster.started.contains("merge") != wasWaitedFor)
     #expect(cluster.health("merge").reason.contains("p/bad") == wasWaitedFor)
+    #expect(cluster.health("merge").reason.contains("launch that work again first") == wasWaitedFor)
 
     // Another try begins a new wait.
     cluster.dispatch("p", as: "p/again")
@@ -123,6 +124,66 @@ import Testing
     try cluster.submit(work("a"))
     cluster.stop("a")
     #expect(cluster.health("p/2").reason.contains("was stopped"))
+  }
+
+  @Test func aServiceThatIsScaledToZeroIsNotHealthy() throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(Jobfile(id: "db", count: 0), work("migrate", job: after("job", "db", "healthy")))
+    cluster.run(for: .minutes(1))
+    #expect(cluster.started.isEmpty)
+
+    try cluster.submit(Jobfile(id: "db"))
+    cluster.run(for: .minutes(2))
+    #expect(cluster.started == ["db", "migrate"])
+  }
+
+  @Test func aStoppedJobThatItsTagKeepsStaysSuccessful() throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(work("a"))
+    cluster.run(for: .minutes(2))
+
+    var tagging = JobVersionTagging()
+    tagging.namespace = "default"
+    tagging.jobID = "a"
+    tagging.version = 0
+    tagging.tag.name = "first"
+    cluster.propose(.jobVersionTagging(tagging))
+    cluster.stop("a")
+    cluster.duties.garbage.force()
+    cluster.work()
+
+    try cluster.submit(work("b", job: after("job", "a")))
+    #expect(cluster.started == ["a", "b"])
+  }
+
+  @Test func theLaunchOfAPurgedJobDoesNotCountForItsSuccessor() throws {
+    var cluster = PlayedCluster.batch()
+    let parent: Jobfile = work("p", job: "parameterized {}")
+    try cluster.submit(parent)
+    cluster.dispatch("p", as: "p/old")
+    cluster.run(for: .minutes(2))
+
+    cluster.stop("p", purge: true)
+    try cluster.submit(parent, work("merge", job: after("job", "p")))
+    #expect(cluster.started == ["p/old"])
+
+    cluster.dispatch("p", as: "p/new")
+    cluster.run(for: .minutes(2))
+    #expect(cluster.started == ["p/old", "p/new", "merge"])
+  }
+
+  /// - Parameter freeSlots: with 1, the first of the earlier version's two instances starts at once.
+  @Test(arguments: [0, 1]) func anEarlierBatchVersionContinuesOnlyIfItHasStarted(freeSlots: Int) throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(work("busy", slots: 4 - freeSlots), work("b", count: 2))
+    try cluster.submit(work("b", count: 2, job: after("job", "a")))
+    cluster.run(for: .minutes(5))
+    #expect(cluster.started.count { $0 == "b" } == 2 * freeSlots)
+    #expect(cluster.line.map(\.waitReason) == [.dependency])
+
+    try cluster.submit(work("a"))
+    cluster.run(for: .minutes(5))
+    #expect(cluster.health("b").status == .complete && cluster.violations == [])
   }
 
   @Test(arguments: [false, true]) func stagesRunInOrderInEachLaunch(fails: Bool) throws {
