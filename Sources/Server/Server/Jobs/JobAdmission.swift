@@ -167,7 +167,17 @@ public final class JobAdmission: Subsystem {
   private func warnings(about job: Job) -> [String] {
     oversubscriptionWarnings(job) + disconnectWarnings(job) + meshWarnings(job)
       + (autoscaler?.warnings(about: job) ?? []) + namespaceWarnings(job)
-      + unlimitedMemoryWarnings(job)
+      + unlimitedMemoryWarnings(job) + scheduleWarnings(job)
+  }
+
+  /// Warns of a schedule that never matches, such as 30 February.
+  private func scheduleWarnings(_ job: Job) -> [String] {
+    guard job.isPeriodic, let periodic = job.periodic,
+      let schedule = PeriodicLaunches(timeZone: configuration.duties.timeZone).schedule(periodic),
+      PeriodicLaunches.next(schedule, after: now) == nil
+    else { return [] }
+
+    return ["periodic: no time in the future matches its cron expressions, so only `serai job periodic force` runs it"]
   }
 
   /// Names groups that a short network outage would stop for good.

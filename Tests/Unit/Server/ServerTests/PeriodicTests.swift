@@ -56,6 +56,14 @@ import Testing
     try await server.remove()
   }
 
+  @Test(arguments: [("0 0 30 2 *", true), ("0 0 1 1 * 2020", true), ("0 0 29 2 *", false)])
+  func aScheduleThatNeverMatchesGetsAWarning(cron: String, warns: Bool) async throws {
+    let server: TestServer = try await serverAtFriday()
+    let response: JobRegisterResponse = try await register(server, periodic([cron]))
+    #expect(response.warnings.contains("no time in the future matches") == warns)
+    try await server.remove()
+  }
+
   @Test func aLaunchThatCameALittleEarlyIsNotRepeated() async throws {
     let server: TestServer = try await serverAtFriday()
     _ = try await register(server, periodic(["0 * * * *"]))
