@@ -177,7 +177,7 @@ public final class JobAdmission: Subsystem {
       PeriodicLaunches.next(schedule, after: now) == nil
     else { return [] }
 
-    return ["periodic: no time in the future matches its cron expressions, so only `serai job periodic force` runs it"]
+    return ["periodic: no time in the future matches its cron expressions, so it runs only when a launch is forced"]
   }
 
   /// Names groups that a short network outage would stop for good.
