@@ -24,7 +24,8 @@ test-cgroups: packages-cgroups build-tests $(SMALL_KERNEL) ## exec, java and con
 
 # --- In `make test-long`: regular suites, in parts that each get a guest of their own
 
-V2_SUITES.exec := HelloJobTests LaunchTests TaskOptionsTests IsolationJobTests IsolationOptionsTests JavaJobTests ExecSessionTests
+V2_SUITES.exec := HelloJobTests LaunchTests TaskOptionsTests IsolationJobTests IsolationOptionsTests JavaJobTests \
+  IntegrationTests.ExecSessionTests
 V2_SUITES.containers := ContainerJobTests ContainerGateTests ContainerMountTests UserNamespaceJobTests GVisorTests
 V2_SUITES.limits := KernelLimitTests SoftLimitTests ResizeTests EphemeralDiskTests ProjectQuotaIsolationTests ProjectDiskIsolationTests
 V2_SUITES.networks := BridgeJobTests CNIJobTests HostPortJobTests ContainerNetworkTests NetworkPolicyTests TaskDNSTests
