@@ -37,6 +37,8 @@ V2_SUITES.hogs := $(addprefix SupervisorTests.,HogTests RaceTests CycleTests)
 V2_NAMED_SUITES := $(foreach list,$(filter V2_SUITES.%,$(.VARIABLES)),$($(list)))
 # The part `rest` is what this matches and no other part names.
 V2_FILTER ?= ^(IsolationTests|SupervisorTests|LinuxTests)[.]
+# These only compute, so a guest would add nothing but its slowness.
+V2_PURE_SUITES := IsolationTests.FilterCompactionTests
 V2_ALL_PARTS := $(sort $(patsubst V2_SUITES.%,%,$(filter V2_SUITES.%,$(.VARIABLES)))) rest
 V2_TARGETS := $(addprefix test-v2-,$(V2_ALL_PARTS))
 # Names of parts, or of suites.
@@ -48,7 +50,7 @@ PACKAGES.v2 := $(PACKAGES.integration) $(PACKAGES.cgroups) ibverbs-providers
 V2_PROGRAM_FOLDER = $(abspath $(or $(SERAI_PROGRAMS),$(RELEASE_FOLDER)))
 V2_PROGRAMS = $(addprefix $(V2_PROGRAM_FOLDER)/,$(PROGRAM_NAMES))
 V2_FILES = $(V2_BUNDLE) $(V2_PROGRAMS) $(BUILD)/registry Tests docs debian
-v2_selection = $(if $(filter rest,$(1)),--only '$(V2_FILTER)' --skip '$(call any_of,$(V2_NAMED_SUITES))',\
+v2_selection = $(if $(filter rest,$(1)),--only '$(V2_FILTER)' --skip '$(call any_of,$(V2_NAMED_SUITES) $(V2_PURE_SUITES))',\
   --only '$(call any_of,$(or $(V2_SUITES.$(1)),$(1)))')
 
 .PHONY: v2-setup test-v2-run $(V2_TARGETS)
