@@ -1,4 +1,4 @@
-internal import Linux
+public import Linux
 
 /// The host ids that allocations get for their user namespaces, never two allocations the same ones at a time. Pure: the client
 /// stores what an allocation has, and gives it back after a restart.
@@ -124,12 +124,27 @@ extension UserNamespace {
     }
   }
 
-  /// A detached mount of a directory with the ids of a user namespace that nobody is in.
-  static func trialMount(of directory: String, recursive: Bool) throws(SystemError) -> DetachedMount {
+  /// Tries whether a detached mount can map ids. The mount is of no further use afterwards.
+  public static func canMapIDs(of mount: OpenFile) -> Bool {
+    do throws(SystemError) {
+      let namespace: FileDescriptor = try trialNamespace()
+      try DetachedMount(root: try FileDescriptor.duplicate(of: mount.descriptor.number)).mapIDs(as: namespace)
+      return true
+    } catch {
+      return false
+    }
+  }
+
+  /// A user namespace that nobody is in.
+  private static func trialNamespace() throws(SystemError) -> FileDescriptor {
     let proc: FileDescriptor = try FileDescriptor.open("/proc", [.path, .directory])
     let range: UserNamespace = UserNamespace(firstID: IDRangePool.defaultFirstID)
-    let namespace: FileDescriptor = try UserNamespaceHelper(owner: range.firstID).open(
-      map: range.extents.text, proc: proc)
+    return try UserNamespaceHelper(owner: range.firstID).open(map: range.extents.text, proc: proc)
+  }
+
+  /// A detached mount of a directory with the ids of a user namespace that nobody is in.
+  static func trialMount(of directory: String, recursive: Bool) throws(SystemError) -> DetachedMount {
+    let namespace: FileDescriptor = try trialNamespace()
     let mount: DetachedMount = try DetachedMount.clone(path: directory, recursive: recursive)
     try mount.mapIDs(as: namespace, recursive: recursive)
     // The copy of a shared mount is its peer: what a trial mounts on it would cover the directory on the host.

@@ -11,9 +11,10 @@ extension ContainerHost {
     for (index, entry) in entries.enumerated() where entry.source != .anonymous {
       sources.append((try entry.mount(of: task, number: index, settings), entry.isCreated))
       guard case .fileSystem(let volume, _) = entry.source else { continue }
-      let mount: OpenFile = try volume.open()
-      fileSystems[entry.target] = mount
-      if hostIDsReason == nil, UserNamespace.problem(below: "/proc/self/fd/\(mount.descriptor.number)") != nil {
+      fileSystems[entry.target] = try volume.open()
+
+      // The trial needs a mount of its own. Linux cannot copy a detached mount before 6.15, or map its ids twice.
+      if hostIDsReason == nil, !UserNamespace.canMapIDs(of: try volume.open()) {
         hostIDsReason = "the volume \"\(volume.name)\" is of type \(volume.type), which cannot map ids"
       }
     }
