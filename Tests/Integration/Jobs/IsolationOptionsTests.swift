@@ -123,8 +123,7 @@ import Testing
           $0.contains("type=1326") && $0.contains("comm=\"\(name)\"")
         }
       }
-      // The kernel prints ten records in five seconds. Where journald turns auditing on, a task's start uses them all.
-      // So both tasks go on being refused.
+      // The kernel drops records that come in a crowd, so both tasks go on being refused.
       func refuse(_ letter: String, _ id: String, _ config: String) async throws {
         let script = """
           cp /usr/bin/unshare /local/\(letter)\(name)
