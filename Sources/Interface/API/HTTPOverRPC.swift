@@ -2,6 +2,7 @@ internal import Codec
 internal import HTTP
 internal import Locks
 internal import Model
+internal import Server
 public import Transport
 
 /// Requests of the API handed from one agent to another over a stream of the RPC transport.
@@ -145,6 +146,7 @@ public enum HTTPOverRPC {
       await api.context.audit?.recordRefusal(of: refused, .text(error.message, status: .forbidden))
       throw error
     }
+    try api.context.server?.regions.requireMembership(toAnswer: request.connection)
     var headers = HTTPHeaders()
     for header in message.headers { headers.append(header.name, header.value) }
     let head = HTTPRequest(
@@ -248,6 +250,18 @@ public enum HTTPOverRPC {
   }
 
   private static func size(_ bytes: [UInt8]) -> Int { bytes[..<4].reduce(0) { $0 << 8 | Int($1) } }
+}
+
+extension HTTPResponse {
+  /// Reads a forwarded answer to its end.
+  /// - Returns: as much of it as an error's text can be.
+  func shortBody() async throws -> [UInt8] {
+    guard case .stream(let produce) = body else { return [] }
+    let kept = Mutex<[UInt8]>([])
+    try await produce(
+      HTTPBodyWriter(forwardingTo: { bytes in kept.withLock { $0 += bytes.prefix((64 << 10) - $0.count) } }))
+    return kept.withLock { $0 }
+  }
 }
 
 /// The stream of a forwarded response, until its body is sent.

@@ -267,4 +267,76 @@ import Testing
       #expect(try #require(stopped) < #require(created))
     }
   }
+
+  @Test func aChangeThatTheDiffDoesNotListIsApplied() async throws {
+    try await withSite { agent, site in
+      func write(meta: [String], rules: [String], pools: String) throws {
+        let constraints = rules.map { "constraint {\n attribute = \"${meta.\($0)}\"\n value = \"yes\"\n}\n" }
+        let group = "meta {\n\(meta.joined(separator: "\n"))\n}\n" + constraints.joined()
+        try agent.scratch.write("site/web.hcl", Self.service("web", group: group))
+        try agent.scratch.write(
+          "site/shop.hcl", "name = \"shop\"\nnode_pool_config {\n default = \"default\"\n\(pools)\n}")
+      }
+      func expectApplied(version: JSONValue) async throws {
+        try await agent.succeeds("apply", "-detach", site)
+        #expect(try await agent.get("/v1/job/web")["Version"] == version)
+        #expect(try await agent.succeeds("apply", "-dry-run", site).contains("No changes"))
+      }
+
+      try write(meta: ["a = \"1\""], rules: ["x", "y"], pools: "")
+      try await expectApplied(version: 0)
+
+      try write(meta: ["a = \"1\"", "b = \"\""], rules: ["x", "y"], pools: "")
+      try await expectApplied(version: 1)
+
+      try write(meta: ["a = \"1\"", "b = \"\""], rules: ["y", "x"], pools: "allowed = []")
+      try await expectApplied(version: 2)
+      #expect(try await agent.get("/v1/namespace/shop")["NodePoolConfiguration"]?["Allowed"] == [])
+    }
+  }
+
+  @Test func aBrokenLinkToASubfolderPrunesNothing() async throws {
+    try await withSite { agent, site in
+      let shared = agent.scratch.folder + "/shared"
+      try Files.makeDirectories(shared)
+      try agent.scratch.write("shared/db.hcl", Self.service("db"))
+      try agent.scratch.write("site/shop.hcl", "name = \"shop\"")
+      let link = try await agent.scratch.run("/bin/ln", ["-s", shared, site + "/shared"])
+      try #require(link.code == 0)
+      try await agent.succeeds("apply", "-detach", site)
+
+      try Files.remove(shared + "/db.hcl")
+      let removal = try await agent.scratch.run("/bin/rmdir", [shared])
+      try #require(removal.code == 0)
+
+      let refused = try await agent.serai("apply", "-prune", site)
+      #expect(refused.code == 1 && refused.errors.contains("shared is a link"), "\(refused)")
+      #expect(try await agent.get("/v1/job/db")["Stop"] != true)
+    }
+  }
+
+  @Test func aJobThatAnotherFolderTakesOverMeanwhileIsNotPruned() async throws {
+    try await withSite { agent, site in
+      let other = agent.scratch.folder + "/other"
+      try Files.makeDirectories(other)
+      try agent.scratch.write("site/db.hcl", Self.service("db"))
+      try agent.scratch.write("site/web.hcl", Self.service("web"))
+      try await agent.succeeds("apply", site)
+
+      // The canary keeps the first folder's run waiting until the second folder has the job.
+      let canary = "update {\n min_healthy_time = \"1ms\"\n canary = 1\n}"
+      try agent.scratch.write("site/web.hcl", shellJob("web", script: "exec sleep 601", group: canary))
+      try Files.remove(site + "/db.hcl")
+      try agent.scratch.write("other/db.hcl", Self.service("db"))
+
+      async let pruning = agent.serai("apply", "-prune", site)
+      try await until("the plan is made") { try await agent.get("/v1/job/web")["Version"] == 1 }
+      try await agent.succeeds("apply", other)
+      try await until("the canary is promoted") { try await agent.serai("job", "promote", "-detach", "web").code == 0 }
+
+      let outcome = try await pruning
+      #expect(outcome.code == 0 && outcome.output.contains("\"db\" is left alone"), "\(outcome)")
+      #expect(try await agent.get("/v1/job/db")["Stop"] != true)
+    }
+  }
 }
