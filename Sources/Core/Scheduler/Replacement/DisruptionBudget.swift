@@ -58,6 +58,8 @@ package struct DisruptionBudget {
   private var members: [Identifier: Member] = [:]
   private var tally: Tally = .init()
   private let headcount: Headcount
+  /// The allocations that have a standby.
+  private let prepared: Set<Identifier>
 
   /// - Parameters:
   ///   - all: the group's allocations, standbys included, without those that a plan in the making stops.
@@ -69,7 +71,7 @@ package struct DisruptionBudget {
     starting: Int = 0, omitted: Int = 0, _ state: StateReader
   ) {
     let healthCheck: String? = purpose == .update ? group.update?.healthCheck : group.migrate?.healthCheck
-    let prepared: Set<Identifier> = .init(
+    prepared = .init(
       all.lazy.map(\.value).filter { $0.isStandby && !$0.isTerminal && !state.isAheadOfVolumes($0) }.map(
         \.previousAllocation))
     var copies: [Instance: Member] = [:]
@@ -182,6 +184,12 @@ package struct DisruptionBudget {
 
   /// The reason for a refusal.
   package var waitReason: WaitReason { .disruptionBudget(unavailable: unavailable) }
+
+  /// Whether a refused stop waits for an allocation that is available, and whose move has not got under way.
+  var awaitsMoveWithoutStandby: Bool {
+    guard let awaited = unavailable.flatMap({ members[$0.value.id] }) else { return false }
+    return awaited.role == .leaving && awaited.availability.isAvailable && !prepared.contains(awaited.allocation.value.id)
+  }
 
   /// What a refused stop waits for: an instance that is down rather than one that is on its way up.
   var unavailable: Shared<StoredAllocation>? {

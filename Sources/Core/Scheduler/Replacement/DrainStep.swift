@@ -29,7 +29,8 @@ package struct DrainStep {
         // The scheduler asks the budget again if the two copies turn out not to fit together.
         let overlaps: Bool = mayOverlap && budget.permits(overlapping: id, maxParallel: group.parallelMoves)
         guard overlaps || budget.permits(stopping: id, maxParallel: group.parallelMoves, mayFindNoNode: true) else {
-          refusals.add(budget.waitReason, to: group.name)
+          // A move without a standby has its own reason, such as a lack of nodes. Its allocation is not what is missing.
+          if !budget.awaitsMoveWithoutStandby { refusals.add(budget.waitReason, to: group.name) }
           break
         }
         budget.charge(id)
