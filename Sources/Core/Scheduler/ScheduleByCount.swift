@@ -403,7 +403,11 @@ extension SchedulingRun {
     guard request.cause == .replacing, let previous = request.previous?.value,
       previous.holdsResources, let slot = columns.slot(of: previous.nodeID)
     else { return nil }
-    return GroupRanking.Incumbent(slot: slot, allocation: previous, isCounted: present.contains(previous.id))
+    let isPreferred: Bool =
+      request.replacement.map { $0.cause == .update && standbys.owesTry(toNodeOf: previous, version: version(of: $0)) }
+      ?? false
+    return GroupRanking.Incumbent(
+      slot: slot, allocation: previous, isCounted: present.contains(previous.id), isPreferred: isPreferred)
   }
 }
 

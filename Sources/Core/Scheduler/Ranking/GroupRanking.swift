@@ -384,6 +384,8 @@ struct GroupRanking {
     var demand: Demand { allocation.demand }
     /// Whether it is among the group's allocations until the replacement is placed; false when the plan stops it anyway.
     let isCounted: Bool
+    /// Whether the replacement takes its place if it fits there, whatever the scores.
+    var isPreferred: Bool = false
   }
 
   /// The best node for one more allocation; nil when there is none. `explaining` is how many of the best are to be shown
@@ -417,7 +419,7 @@ struct GroupRanking {
     known: (candidate: Int, score: Double)?, use: NodeUse, random: inout RandomBits
   ) -> Choice? {
     var stay = incumbent.flatMap { choiceInPlace(of: $0, index: index, use: use, random: &random) }
-    if let stay, requirement.prefersPreviousNode { return stay }
+    if let stay, requirement.prefersPreviousNode || incumbent?.isPreferred == true { return stay }
     // The node that has the data of a sticky disk, when it has room.
     if let preferred, candidateOfSlot[preferred] >= 0, partCounts[Int(candidateOfSlot[preferred])] > 0,
       isOpen(preferred, replacing: nil, use.columns),

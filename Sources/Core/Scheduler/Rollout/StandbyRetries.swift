@@ -5,7 +5,7 @@ package import State
 /// Rule 5: a standby that fails is placed again on another node, because the fault may be its node's.
 extension DryRun {
   /// A mistyped image fails on every node, and must not be tried on all of them.
-  private static let mostStandbysOfInstance: Int = 3
+  fileprivate static let mostStandbysOfInstance: Int = 3
 
   /// Returns a failed standby that gets no further try, and so fails its deployment.
   package func lastFailedStandby(of deployment: Deployment) -> StoredAllocation? {
@@ -43,6 +43,13 @@ extension DryRun {
 }
 
 extension StandbyList {
+  /// Whether the last try should go to the old allocation's node. That node has prepared the group before, whereas all the
+  /// nodes that the scores prefer may be new, and lack the same credentials.
+  func owesTry(toNodeOf old: StoredAllocation, version: UInt64?) -> Bool {
+    let tried = failures(before: old.id).map(\.value).filter { $0.version == version }.map(\.nodeID)
+    return tried.count >= DryRun.mostStandbysOfInstance - 1 && !tried.contains(old.nodeID)
+  }
+
   /// Returns the nodes that could not prepare this version of a group. Those that have failed for `old` itself come last.
   func failedNodes(before old: StoredAllocation, version: UInt64?) -> [Identifier] {
     let alike = ended.values.joined().map(\.value).filter {
