@@ -191,6 +191,9 @@ extension StoredAllocation {
 
   /// The values that it got while it was down, and the newer ones for which its node has cut that turn short.
   var blamelessValues: [SourceChange] {
+    // Its node has tried these without an order, and before the service had ever been available there.
+    if templateOrder == nil, job.value.type == .service, deploymentStatus?.healthy != true { return templates.failed }
+
     guard let order = templateOrder, order.verdict == .take, order.changes.allSatisfy(valuesTriedWhileDown.has) else {
       return valuesTriedWhileDown
     }

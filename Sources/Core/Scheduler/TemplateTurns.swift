@@ -59,8 +59,10 @@ public struct TemplateTurns {
         if !allocation.isInTemplateHalt {
           entry.orders.append(order)
           // It tries a halted value by itself only when it is down.
-          let untried = allocation.templates.waiting.filter { !allocation.templates.failed.has($0) }
-          entry.note(untried, of: allocation, isDown: true)
+          let blameless = allocation.templates.waiting.filter {
+            !allocation.templates.failed.has($0) || allocation.blamelessValues.has($0)
+          }
+          entry.note(blameless, of: allocation, isDown: true)
         }
       } else if isHeardOf(allocation) {
         candidates.append(allocation)
@@ -96,7 +98,7 @@ public struct TemplateTurns {
 
     // A service that has yet to serve may be failing because of its version. A system job's node would leave the budget.
     let isUntried = allocation.job.value.type == .service && allocation.deploymentStatus?.healthy == nil
-    return allocation.isDown(state) || isUntried && !allocation.mayServe(state)
+    return allocation.isDown(state) || isUntried && !Availability(of: allocation, ignoresChecks: false, state).serves
   }
 
   private func mayRestart(_ allocation: StoredAllocation, within budget: DisruptionBudget) -> Bool {
