@@ -397,6 +397,7 @@ final class GroupStatus {
     for old in leaving {
       let copies = all.filter {
         $0.value.nameIndex == old.nameIndex && $0.value.createIndex > old.createIndex && !isCanary($0.value)
+          && $0.value.stopReason != .originalKept
       }
       let failed = copies.filter { copy in
         copy.value.clientStatus == .failed || copy.value.deploymentStatus?.healthy == false

@@ -118,6 +118,15 @@ extension DryRun {
 extension SchedulingRun {
   /// Less than this is a rounding error.
   private static let smallestGain: Double = 1e-6
+  /// After this time a node on which the group has failed may have been repaired.
+  private static let failureMemory: Nanoseconds = .minutes(5)
+
+  private func nodesWithRecentFailure(of group: TaskGroup) -> Set<Identifier> {
+    let failures = state.allocations(ofJob: key).map(\.value).filter {
+      $0.groupName == group.name && $0.clientStatus == .failed && now - $0.modifyTime < Self.failureMemory
+    }
+    return Set(failures.map(\.nodeID))
+  }
 
   /// The node that an allocation would get if it were placed now, and by how much its score is better than that of its own.
   fileprivate func betterNode(for old: Shared<StoredAllocation>, of job: Job, random: inout RandomBits)
@@ -141,6 +150,10 @@ extension SchedulingRun {
 
     var candidates: [Int32] = NodeSelection(job, columns).slots(columns)
     _ = excludeByCSIVolumes(&candidates, for: PlacementRequest(Replacement(moving: old, in: group, of: job)), of: group)
+
+    // Rule 5 comes before spreads and affinities, which are all that a rebalancing is for.
+    let failed: Set<Identifier> = nodesWithRecentFailure(of: group)
+    candidates.removeAll { $0 != own && failed.contains(columns.ids[Int($0)]) }
 
     // An allocation on an ineligible node is for a drain to move.
     guard candidates.contains(Int32(own)), let best = choose(among: candidates), best.slot != own,
