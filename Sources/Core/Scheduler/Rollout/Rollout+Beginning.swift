@@ -64,7 +64,12 @@ extension Rollout {
     // An instance that is missing now is restored if both versions want it.
     let count = group.count ?? 1
     let provenGroup = proven.flatMap { state.version($0, ofJob: job.storedKey) }?.value.group(named: group.name)
-    establishedCount = max(existing, min(count, provenGroup?.count ?? count))
+    // So is an instance that a later version has added, unless that version never got past its canaries.
+    let reached = instances.filter {
+      !$0.isTerminal && state.deployment($0.deploymentID)?.value.taskGroups[group.name]?.awaitsPromotion != true
+    }
+    let earlierCount = reached.compactMap(\.group?.count).reduce(provenGroup?.count ?? count, max)
+    establishedCount = max(existing, min(count, earlierCount))
 
     let down = instances.filter { $0.isDown(state) && runsProvenTasks($0, state) }
     downIndexes = down.map { Int($0.nameIndex) }.sorted()
