@@ -90,28 +90,34 @@ extension ClusterHistory {
     }
     return view.nodes.filter(\.takesWork).map(\.number).filter { node in
       isFeasible(node, for: group, of: wanted) && freeCPU(on: node, in: view) >= demand
-        && hasMemoryAndDisk(for: group, of: wanted, on: node, in: view)
+        && hasMemoryAndDisk(for: group, of: job, on: node, in: view)
         && (wanted.group(group).volume != .movable || view.volumeNode == node)
         && areGrantsFree(for: wanted.group(group), on: node, in: view)
         && !siblings.contains { wanted.separates($0, from: group, on: node) }
     }
   }
 
-  private func hasMemoryAndDisk(for number: Int, of wanted: JobShape, on node: Int, in view: ClusterView) -> Bool {
+  private func hasMemoryAndDisk(for number: Int, of job: JobView, on node: Int, in view: ClusterView) -> Bool {
+    let wanted = shape(of: job)
     let present = occupants(of: node, in: view)
     let memory = present.reduce(wanted.memory(of: number)) { $0 + shape(revision: $1.revision).memory(of: $1.group) }
     let disk = present.reduce(wanted.group(number).disk) { $0 + group(of: $1).disk }
     return memory <= cluster.memory
-      && disk + diskOfData(on: node, besides: number, of: wanted, in: view) <= cluster.disk
+      && disk + diskOfData(on: node, besides: number, of: job, in: view) <= cluster.disk
   }
 
-  /// The MB that the volume and kept disks take. An instance of this group can have the space of its own disk.
-  private func diskOfData(on node: Int, besides number: Int, of wanted: JobShape, in view: ClusterView) -> Int {
+  /// The MB that the volume and kept disks take. Only the instance that gets a kept disk can have its space.
+  private func diskOfData(on node: Int, besides number: Int, of job: JobView, in view: ClusterView) -> Int {
     guard cluster.volumeSize > 0 else { return 0 }
 
     var kept = view.jobs.flatMap(\.allocations).filter { $0.keepsDisk && $0.node == node }
-    if let own = kept.firstIndex(where: { shape(revision: $0.revision).id == wanted.id && $0.group == number }) {
-      kept.remove(at: own)
+    let own = kept.filter(job.allocations(of: number).contains)
+    let settled = job.allocations(of: number).filter {
+      $0.hasSucceeded || $0.isLive && !$0.isMoving && $0.version == job.version
+    }
+    let needNoSpace = Set((settled + own).map(\.index))
+    if shape(of: job).isOnEveryNode || needNoSpace.isSuperset(of: 0..<job.count(of: number)) {
+      kept.removeAll { $0.id == own.first?.id }
     }
     return kept.reduce(view.volumeCopies.contains(node) ? cluster.volumeSize : 0) { $0 + group(of: $1).disk }
   }
