@@ -73,7 +73,9 @@ struct BudgetCount {
     }
   }
 
-  func judgeSystemJob(takenDown: Set<AuditedInstance>, into findings: inout DecisionAudit.Findings) {
+  func judgeSystemJob(
+    takenDown: Set<AuditedInstance>, fallen: Set<AuditedInstance>, into findings: inout DecisionAudit.Findings
+  ) {
     let stopped = Set(victims.map(AuditedInstance.init))
     let wanted = allocations.filter { allocation in
       guard let node = state.node(allocation.nodeID)?.value, node.status == .ready else { return false }
@@ -85,7 +87,7 @@ struct BudgetCount {
     let down = Set(wanted.map(AuditedInstance.init)).subtracting(serving).union(stopped)
     guard down.count > maxParallel else { return }
 
-    let troubled = Set(allocations.filter(\.showsFailure).map(AuditedInstance.init))
+    let troubled = fallen.union(allocations.filter(\.showsFailure).map(AuditedInstance.init))
     let wereDown = down.intersection(troubled).subtracting(takenDown).subtracting(stopped)
     guard down.count - wereDown.count > maxParallel else { return findings.excuses.append(.nodeWasDown) }
 

@@ -18,6 +18,8 @@ struct DecisionAudit {
   /// The instances of system jobs that a rollout has stopped while they served, and that have not been available since.
   /// Each has the program that served. Once that has failed there too, the rollout is no longer to blame.
   private(set) var takenDown: [AuditedInstance: [String: String]] = [:]
+  /// The instances of system jobs that have shown a failure, and have not served since. An allocation's end clears its checks.
+  private(set) var fallen: Set<AuditedInstance> = []
   /// By job, the template values that an operator has let through.
   var promotedValues: [String: [SourceChange]] = [:]
   /// The version with which each allocation last lost memory while it served.
@@ -39,15 +41,11 @@ struct DecisionAudit {
       judgeSuccesses(payload.updates, after, &findings)
       if payload.revertedJob != nil { judgeRollback(payload.updates[0], before, &findings) }
     case .deploymentPromotion(let promotion): judgePromotion(of: promotion.deployment, before, &findings)
-    case .allocationClientUpdates(let reports) where !takenDown.isEmpty:
-      for allocation in reports.updates.compactMap({ after.allocation($0.id)?.value }) {
-        let isProven = allocation.deploymentID.isNone || allocation.deploymentStatus?.healthy != nil
-        let instance = AuditedInstance(allocation)
-        let isNodeAtFault = allocation.hasFailedUnprovoked && takenDown[instance] == allocation.program
-        if isProven && allocation.isServing(in: after) || isNodeAtFault { takenDown[instance] = nil }
-      }
+    case .allocationClientUpdates(let reports):
+      for allocation in reports.updates.compactMap({ after.allocation($0.id)?.value }) { noteReport(of: allocation, after) }
     case .restoreEnd:
       takenDown = [:]
+      fallen = []
       scalings = [:]
     default: break
     }
@@ -57,6 +55,22 @@ struct DecisionAudit {
     findings.judged.removeAll { before.allocation($0)?.value.condition.checks.first?.status == .pending }
     if findings.excuses.contains(.unplacedInstance) { findings.judged = [] }
     return findings
+  }
+
+  private mutating func noteReport(of allocation: StoredAllocation, _ state: StateReader) {
+    guard allocation.job.value.type == .system else { return }
+
+    let instance = AuditedInstance(allocation)
+    let isProven = allocation.deploymentID.isNone || allocation.deploymentStatus?.healthy != nil
+    let isUp = isProven && allocation.isServing(in: state)
+    let isNodeAtFault = allocation.hasFailedUnprovoked && takenDown[instance] == allocation.program
+    if isUp || isNodeAtFault { takenDown[instance] = nil }
+
+    if isUp {
+      fallen.remove(instance)
+    } else if allocation.showsFailure, !allocation.isServerTerminal {
+      fallen.insert(instance)
+    }
   }
 
   private func judgePlacements(of plan: PlanResult, _ state: StateReader, _ findings: inout Findings) {
@@ -178,7 +192,7 @@ struct DecisionAudit {
       guard let count = BudgetCount(stopping: victims, before: before, after: after) else { continue }
 
       if victims[0].job.value.type == .system {
-        count.judgeSystemJob(takenDown: Set(takenDown.keys), into: &findings)
+        count.judgeSystemJob(takenDown: Set(takenDown.keys), fallen: fallen, into: &findings)
         for victim in victims { takenDown[AuditedInstance(victim)] = victim.program }
       } else {
         count.judgeService(into: &findings)

@@ -66,6 +66,7 @@ extension SmallCluster {
     hasher.combine(node?.schedulingEligibility)
     hasher.combine(node?.drainStrategy == nil)
     hasher.combine(audit.takenDown.first { $0.key.node == id }?.value)
+    hasher.combine(audit.fallen.contains { $0.node == id })
     hasher.combine(job?.rollouts.values.contains { $0.leftOutNodes.contains(id) })
     hasher.combine(lastAvailableVersions(onNode: id))
 
