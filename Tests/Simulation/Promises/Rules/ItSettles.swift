@@ -497,6 +497,12 @@ private struct JobGoal {
       guard let failedAt, let breakdown, old.node == badNode, old.version < job.version else { return false }
       return breakdown.time <= failedAt && failedAt <= deployedAt
     }
+    // Rule 4: a node on which an earlier candidate has failed counts.
+    let hadFailedCandidate: Bool = job.allocations(of: group).contains { old in
+      old.node == badNode && old.version < job.version && old.clientStatus == "failed" && !old.isOutsideDeployment
+        && !job.deployments.contains { $0.version == old.version && $0.status == "successful" }
+        && job.deployments.contains { $0.version < old.version && $0.status == "successful" }
+    }
     // Where the old version served nowhere, nothing has shown that the node is at fault.
     let hadWorkedElsewhere: Bool = job.allocations(of: group).filter { $0.node != badNode }.contains { old in
       history.runs(of: old.id).contains {
@@ -528,7 +534,7 @@ private struct JobGoal {
     let hasOtherBadNode: Bool = history.steps([.breakNode] + Action.spoilings, from: 0, to: view.time).contains {
       $0.node != badNode
     }
-    if hasFailedOnBadNode, hadFailedBefore, worksElsewhere, updateFits, !shape.hasCanary,
+    if hasFailedOnBadNode, hadFailedBefore, !hadFailedCandidate, worksElsewhere, updateFits, !shape.hasCanary,
       !excuses(.failedElsewhere, if: hadOtherCause || hasOtherBadNode),
       !excuses(.brokenProgram, if: shape.groups.contains { $0.flaw != .sound }),
       !history.wasRestored(from: deployedAt, to: view.time),
