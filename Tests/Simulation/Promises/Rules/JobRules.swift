@@ -119,7 +119,10 @@ extension ClusterHistory {
       let wasMoving: Bool =
         wasForcedToStop(old, at: min(new.placedBy, time)) || !drains(of: old, by: time).isEmpty || new.first.isStandby
         || wasTarget(old, of: [.moveAllocation], by: failed.endedAt) && old.stoppedAt <= new.placedBy
-      let hasNewValue: Bool = failed.start.value != next.start.value
+      // The replacement may start with the old value, and get the new one in its turn.
+      let wasValueSet: Bool =
+        shape.hasTemplate && !steps([.setValue], from: failed.endedAt - cluster.latency, to: new.placedBy).isEmpty
+      let hasNewValue: Bool = failed.start.value != next.start.value || wasValueSet
       let isChanged: Bool = views(from: failed.endedAt, to: time).contains {
         $0.job(old.job.id)?.version != new.job.version
       }

@@ -5,6 +5,8 @@ import Promises
 struct SimulatedOperator {
   /// Long enough for a system job's next start, or for a deployment to fail and its advice to be followed again.
   private static let patience: Milliseconds = 40_000 + repeatTime
+  /// How long a replacement may have to run before it no longer counts as part of a crash loop.
+  private static let longestProbation: Milliseconds = 600_000
   /// Advice can become due again, as a promotion does after a new version.
   private static let mostAttempts: Int = 3
   /// How long the same advice has to stand before the operator follows it.
@@ -49,7 +51,8 @@ struct SimulatedOperator {
       lastAction = world.now
     }
 
-    return world.now < lastAction + Self.patience && !deadEnds.isEmpty
+    let isOnProbation = open.contains { $0.job.reason.contains("replaces allocations that keep failing") }
+    return world.now < lastAction + Self.patience + (isOnProbation ? Self.longestProbation : 0) && !deadEnds.isEmpty
   }
 
   private func follow(_ advice: Advice, for job: JobView) {

@@ -166,6 +166,9 @@ final class SimulatedRunner {
 
   private func setUp(_ name: String) {
     guard name == SimulatedProcess.mainTask else { return handle(.task(name, .setUp)) }
+    if group.volume == .movable, !worker.hasVolume {
+      return handle(.task(name, .setUpFailed(.hookFailure("the node has no such volume", at: worker.now.wall))))
+    }
     if let artifactFailure { return handle(.task(name, .setUpFailedForNow(artifactFailure))) }
     when {
       $0.mainTask?.killAsked == true || !$0.hasBrokenDevice && $0.renderTemplate()
