@@ -31,6 +31,9 @@ extension NodePass {
         updates.ignore += 1
       } else if job.type == .system, isCurrent, value.clientStatus != .lost, !crowded.contains(value.id) {
         retry(allocation, &occupied, &plan)
+      } else if job.type == .system, crowded.contains(value.id), !value.isServerTerminal, value.nextAllocation.isNone {
+        // Another node has taken its place. As long as it is to run, it looks as if it were still wanted.
+        plan.stop(allocation, .nodeNoLongerEligible)
       }
       return
     }
