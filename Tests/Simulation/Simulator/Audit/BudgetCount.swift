@@ -79,7 +79,9 @@ struct BudgetCount {
     let stopped = Set(victims.map(AuditedInstance.init))
     let wanted = allocations.filter { allocation in
       guard let node = state.node(allocation.nodeID)?.value, node.status == .ready else { return false }
-      let isRetried = allocation.clientStatus == .failed && allocation.nextAllocation.isNone
+      // A new version's allocation follows a failed one without a link.
+      let isLast = !allocations.contains { $0.nodeID == allocation.nodeID && $0.createIndex > allocation.createIndex }
+      let isRetried = allocation.clientStatus == .failed && allocation.nextAllocation.isNone && isLast
       return !allocation.isServerTerminal
         && (!allocation.isTerminal || isRetried && node.schedulingEligibility == .eligible)
     }
