@@ -360,9 +360,14 @@ final class GroupStatus {
   private func judgeIneligibleNodes(_ allocations: [Shared<StoredAllocation>]) {
     for old in allocations.lazy.map(\.value) where old.job.value.version != version {
       guard state.node(old.nodeID)?.value.schedulingEligibility == .ineligible else { continue }
-      note(
-        HealthCondition(
-          .impaired, "node \"\(old.nodeName)\" runs an earlier version until it is made eligible", of: old.id))
+
+      // A fault of that version must not hide why the version which might mend it does not come.
+      let text = "node \"\(old.nodeName)\" runs an earlier version until it is made eligible"
+      if let fault = condition, fault.severity == .fault, fault.allocation == old.id {
+        condition = HealthCondition(.fault, fault.text() + "; " + text, of: old.id)
+      } else {
+        note(HealthCondition(.impaired, text, of: old.id))
+      }
     }
   }
 
