@@ -189,10 +189,12 @@ extension StoredAllocation {
     return order.changes.has(resumed.candidate) && templates.request != order.request && templates.phase != .trying
   }
 
+  /// Whether it has had no order, and has never been available. Its node tries values by itself when a task keeps failing.
+  var hasOnlyFailedUnasked: Bool { templateOrder == nil && job.value.type == .service && deploymentStatus?.healthy != true }
+
   /// The values that it got while it was down, and the newer ones for which its node has cut that turn short.
   var blamelessValues: [SourceChange] {
-    // Its node has tried these without an order, and before the service had ever been available there.
-    if templateOrder == nil, job.value.type == .service, deploymentStatus?.healthy != true { return templates.failed }
+    if hasOnlyFailedUnasked { return templates.failed }
 
     guard let order = templateOrder, order.verdict == .take, order.changes.allSatisfy(valuesTriedWhileDown.has) else {
       return valuesTriedWhileDown

@@ -193,7 +193,8 @@ extension TemplateOrders {
   /// Rule 4: stores whether an allocation's failure with these values will say anything about them.
   fileprivate mutating func note(_ values: [SourceChange], of allocation: StoredAllocation, isDown: Bool) {
     // The node forgets old failures, which keeps this list short too.
-    let earlier = allocation.valuesTriedWhileDown.filter { allocation.templates.failed.has($0) && !values.has($0) }
+    let known = allocation.hasOnlyFailedUnasked ? allocation.templates.failed : allocation.valuesTriedWhileDown
+    let earlier = known.filter { allocation.templates.failed.has($0) && !values.has($0) }
 
     var tried = ValuesTriedWhileDown()
     tried.allocation = allocation.id

@@ -65,7 +65,7 @@ extension StoredAllocation {
 
   /// Whether it restarts with a template value, or has failed with it, that it got because it was down.
   var isTryingValueWhileDown: Bool {
-    guard !valuesTriedWhileDown.isEmpty, hasTemplateTurn || isBrokenByTemplate else { return false }
+    guard hasTemplateTurn || isBrokenByTemplate, !blamelessValues.isEmpty else { return false }
 
     let values = templates.phase == .idle ? templates.waiting : templates.taken
     return values.allSatisfy(blamelessValues.has)

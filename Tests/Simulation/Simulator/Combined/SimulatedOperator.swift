@@ -51,7 +51,8 @@ struct SimulatedOperator {
       lastAction = world.now
     }
 
-    let isOnProbation = open.contains { $0.job.reason.contains("replaces allocations that keep failing") }
+    let deadEnds = deadEnds
+    let isOnProbation = deadEnds.contains { $0.text.contains("replaces allocations that keep failing") }
     return world.now < lastAction + Self.patience + (isOnProbation ? Self.longestProbation : 0) && !deadEnds.isEmpty
   }
 
