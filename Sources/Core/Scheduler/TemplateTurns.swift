@@ -52,7 +52,9 @@ public struct TemplateTurns {
     var candidates: [StoredAllocation] = []
     for allocation in asking {
       if allocation.templates.waiting.allSatisfy(halts.promoted.has) {
-        entry.orders.append(allocation.order(.force))
+        // A disconnected allocation goes on asking, however often it is ordered.
+        let isOrdered = allocation.templateOrder.map { $0.verdict == .force && $0.request == allocation.templates.request }
+        if isOrdered != true { entry.orders.append(allocation.order(.force)) }
       } else if let halt = halts.halt(of: allocation) {
         var order: TemplateOrder = allocation.order(.halt)
         (order.haltedBy, order.reason) = (halt.haltedBy, halt.reason)
