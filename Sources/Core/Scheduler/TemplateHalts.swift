@@ -190,7 +190,7 @@ extension StoredAllocation {
   }
 
   /// Whether it has had no order, and has never been available. Its node tries values by itself when a task keeps failing.
-  var hasOnlyFailedUnasked: Bool { templateOrder == nil && job.value.type == .service && deploymentStatus?.healthy != true }
+  var hasOnlyFailedUnasked: Bool { templateOrder == nil && (isUntried || deploymentStatus?.healthy == false) }
 
   /// The values that it got while it was down, and the newer ones for which its node has cut that turn short.
   var blamelessValues: [SourceChange] {

@@ -98,9 +98,8 @@ public struct TemplateTurns {
     // An allocation that the last value has broken counts for the next.
     if allocation.isTakenByValue { return false }
 
-    // A service that has yet to serve may be failing because of its version. A system job's node would leave the budget.
-    let isUntried = allocation.job.value.type == .service && allocation.deploymentStatus?.healthy == nil
-    return allocation.isDown(state) || isUntried && !Availability(of: allocation, ignoresChecks: false, state).serves
+    // An allocation that has yet to serve may be failing because of its version.
+    return allocation.isDown(state) || allocation.isUntried && !allocation.mayServe(state)
   }
 
   private func mayRestart(_ allocation: StoredAllocation, within budget: DisruptionBudget) -> Bool {
@@ -108,6 +107,10 @@ public struct TemplateTurns {
     let status = allocation.templates
     let hasTried = status.waiting.allSatisfy { status.failed.has($0) && allocation.valuesTriedWhileDown.has($0) }
     if hasTried, !allocation.mayServe(state) { return false }
+
+    // Its first check is about to say whether its failure with a value would count.
+    let availability = Availability(of: allocation, ignoresChecks: false, state)
+    if allocation.isUntried, availability.mayServe, !availability.serves { return false }
 
     return budget.permits(stopping: allocation.id, maxParallel: limit) || isRepair(allocation)
   }

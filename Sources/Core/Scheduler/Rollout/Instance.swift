@@ -36,6 +36,9 @@ extension StoredAllocation {
     return !isCanary && stopReason != .originalKept && !gaveWayToCanary
   }
 
+  /// Whether it waits for its first verdict. A system job's allocation gets none outside of a deployment.
+  var isUntried: Bool { deploymentStatus?.healthy == nil && (job.value.type == .service || !deploymentID.isNone) }
+
   var healthyDeadline: Nanoseconds { group?.update?.healthyDeadline ?? .minutes(5) }
 
   func mayServe(_ state: StateReader) -> Bool { Availability(of: self, ignoresChecks: false, state).mayServe }
