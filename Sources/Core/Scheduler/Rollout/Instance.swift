@@ -61,9 +61,10 @@ extension StoredAllocation {
     }
   }
 
-  /// A system job's allocation gets no verdict outside of a deployment.
+  /// The time decides only where no node will give a verdict. A late verdict means that the failing check is old news too.
   private func hasHadTimeToStart(_ state: StateReader) -> Bool {
-    deploymentStatus?.healthy != nil || state.time - createTime >= healthyDeadline
+    if isUntried, group?.update?.healthCheck != "manual" { return false }
+    return deploymentStatus?.healthy != nil || state.time - createTime >= healthyDeadline
   }
 
   /// Whether it restarts with a template value, or has failed with it, that it got because it was down.
