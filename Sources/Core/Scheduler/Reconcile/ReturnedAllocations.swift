@@ -58,11 +58,12 @@ extension GroupReconciler {
       case .keepReplacement:
         decision.stops.append((original, .replacementKept))
         leaving.insert(original.value.id)
-      case .awaitOriginal(let deadline):
-        // Meanwhile the replacement is the instance, which updates and drains act on.
-        decision.timeouts.append((original, deadline))
+      case .wait(let isForOriginal, let deadline):
+        // Meanwhile the other copy is the instance, which updates and drains act on.
+        let awaited = isForOriginal ? original : replacement
+        decision.timeouts.append((awaited, deadline))
         decision.overlaps = true
-        leaving.insert(original.value.id)
+        leaving.insert(awaited.value.id)
       }
       decision.updates.reconnect += 1
     }
@@ -176,23 +177,30 @@ extension GroupReconciler {
   private enum Verdict {
     case keepOriginal
     case keepReplacement
-    case awaitOriginal(until: Timestamp)
+    case wait(isForOriginal: Bool, until: Timestamp)
   }
 
-  /// A replacement that serves is not stopped for an original that does not, as after a reboot. The original gets the time
+  /// A copy that serves is not stopped for a preferred copy that does not, as after a reboot. The preferred copy gets the time
   /// that a move would.
   private func verdict(on original: StoredAllocation, beside replacement: StoredAllocation) -> Verdict {
-    guard prefersOriginal(original, replacement) else { return .keepReplacement }
-    guard !isBatch, let state = state?.value else { return .keepOriginal }
+    let isForOriginal: Bool = prefersOriginal(original, replacement)
+    let (preferred, other) = isForOriginal ? (original, replacement) : (replacement, original)
+    let keepPreferred: Verdict = isForOriginal ? .keepOriginal : .keepReplacement
+
+    // A newer version's copy is its rollout's to judge.
+    guard !isBatch, let state = state?.value, preferred.version == other.version || isForOriginal else {
+      return keepPreferred
+    }
 
     func serves(_ allocation: StoredAllocation) -> Bool {
       Availability(of: allocation, ignoresChecks: group.migrate?.healthCheck == "task_states", state).serves
     }
-    if serves(original) || !serves(replacement) { return .keepOriginal }
+    if serves(preferred) || !serves(other) { return keepPreferred }
 
-    let returnedAt: Timestamp = original.allocStates.last?.time ?? original.createTime
+    let returnedAt: Timestamp = [original, replacement].compactMap(\.allocStates.last?.time).max() ?? original.createTime
     let deadline: Timestamp = returnedAt + (group.migrate?.healthyDeadline ?? .minutes(5))
-    return now < deadline ? .awaitOriginal(until: deadline) : .keepReplacement
+    if now < deadline { return .wait(isForOriginal: isForOriginal, until: deadline) }
+    return isForOriginal ? .keepReplacement : .keepOriginal
   }
 
   private func prefersOriginal(_ original: StoredAllocation, _ replacement: StoredAllocation) -> Bool {
