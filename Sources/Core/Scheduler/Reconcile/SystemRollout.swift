@@ -183,14 +183,15 @@ extension SchedulingRun {
     limitCanaries(of: known, to: rollouts)
 
     let isDone: Bool = known.taskGroups.allSatisfy { name, state in
-      let awaitsNode: Bool = failed[name] != nil || waits[name].contains(where: \.isOfAbsentNode)
+      let lacksNode: Bool = failed[name] != nil || waits[name].contains(where: \.isOfAbsentNode)
+      let awaitsNode: Bool = lacksNode && rollouts[name]?.nodes == 0 && !isAvailableSomewhere(in: [name])
       return rollouts[name]?.completes(state, awaitsNode: awaitsNode) ?? true
     }
     guard known.status == .running else { return }
 
     // Rule 2: nothing succeeds over nothing. A node that was left out will do, once it is available.
-    let hasNoNode: Bool = rollouts.values.allSatisfy { $0.nodes == 0 } && !isAvailableSomewhere
-    if hasNoNode { isReplacing = true }
+    let hasNoNode: Bool = rollouts.values.allSatisfy { $0.nodes == 0 } && !isAvailableSomewhere(in: Set(rollouts.keys))
+    if rollouts.values.contains(where: { $0.nodes == 0 }) { isReplacing = true }
 
     if isDone, !hasNoNode, areAvailable(rollouts, in: known) {
       plan.deploymentUpdates.append(DeploymentStatusChange(known.id, .successful, "Deployment completed successfully"))
@@ -202,9 +203,9 @@ extension SchedulingRun {
     }
   }
 
-  private var isAvailableSomewhere: Bool {
+  private func isAvailableSomewhere(in groups: Set<String>) -> Bool {
     state.allocations(ofJob: key).lazy.map(\.value).contains {
-      $0.version == plan.jobVersion && !stopped.contains($0.id)
+      $0.version == plan.jobVersion && groups.contains($0.groupName) && !stopped.contains($0.id)
         && Availability(of: $0, ignoresChecks: false, state).isAvailable
     }
   }
