@@ -75,8 +75,9 @@ extension StoredAllocation {
   /// Whether a system job's allocation has failed on a node that is drained, ineligible or lost by now, so that nothing replaces it.
   func hasFailedOnClosedNode(_ state: StateReader) -> Bool { clientStatus == .failed && !isWantedOnItsNode(state) }
 
-  /// An earlier version's failure may be on a node that the job has left since.
+  /// An earlier version's failure may be on a node that the job has left since. Then the group waits for no capacity there.
   fileprivate func isRetried(in job: Job, _ state: StateReader) -> Bool {
     runs(job) || state.evaluation(followupEvalID)?.value.status == .pending
+      || state.job(jobKey)?.queued[groupName] ?? 0 > 0
   }
 }
