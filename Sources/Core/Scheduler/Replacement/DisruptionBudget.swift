@@ -27,6 +27,8 @@ package struct DisruptionBudget {
       case changing
       /// It has taken a new version without a stop, serves, and has yet to get its verdict.
       case updatedInPlace
+      /// It has had its verdict, and has crashed or been broken by a value since. It may never get over that.
+      case recovering
       /// It still serves, but a stop has been granted to it.
       case leaving
     }
@@ -40,14 +42,16 @@ package struct DisruptionBudget {
 
   private struct Tally {
     var changing: Int = 0
-    /// A part of `changing`.
+    /// These two are parts of `changing`.
     var updatedInPlace: Int = 0
+    var recovering: Int = 0
     var leaving: Int = 0
     var serving: Int = 0
     var available: Int = 0
 
     mutating func add(_ member: Member, times: Int) {
-      if member.role == .changing || member.role == .updatedInPlace { changing += times }
+      if member.role != .steady, member.role != .leaving { changing += times }
+      if member.role == .recovering { recovering += times }
       if member.role == .updatedInPlace { updatedInPlace += times }
       if member.role == .leaving { leaving += times }
       if member.counts { serving += times }
@@ -110,6 +114,7 @@ package struct DisruptionBudget {
     let isGranted: Bool = hasStandby || transition.migrate == true && allocation.nextAllocation.isNone
     if isGranted { return member.availability.mayServe ? .leaving : .changing }
     guard member.availability.isUnproven else { return .steady }
+    if allocation.deploymentStatus?.healthy != nil, !allocation.condition.isVerifying { return .recovering }
 
     let isOlderThanVersion = allocation.createIndex < allocation.job.value.jobModifyIndex ?? 0
     let lacksOnlyVerdict =
@@ -159,7 +164,7 @@ package struct DisruptionBudget {
 
     var others: Tally = tally
     others.add(member, times: -1)
-    return others.changing + others.leaving < maxParallel
+    return others.changing - others.recovering + others.leaving < maxParallel
   }
 
   /// Counts a stop that was permitted, or that does not need to be.
