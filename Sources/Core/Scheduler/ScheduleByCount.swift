@@ -147,7 +147,7 @@ extension SchedulingRun {
     queued[group.name] = queued[group.name] ?? 0
     if group.placements.isEmpty || isProbe && !job.value.isAllAtOnce && !plan.placements.isEmpty { return }
     let isDeployed = deployment?.taskGroups[group.name] != nil
-    // Requests of one version share what is known about the nodes; those for the current version come first.
+    // Requests of one version share what is known about the nodes.
     var others: [UInt64: (spec: Shared<Job>, requests: [PlacementRequest])] = [:]
     var own: [PlacementRequest] = []
     for request in group.placements {
@@ -157,15 +157,26 @@ extension SchedulingRun {
         own.append(request)
       }
     }
+    // A canary must not take the place that a moving instance has just left for its own replacement.
+    let hasCanary: Bool = own.contains(where: \.isCanary)
+    if hasCanary { place(others, inGroup: group.name, random: &random) }
+
     for batch in batches(own, of: job.value.taskGroups[groupIndex]) {
       let backlog = batch.last?.nameIndex == own.last?.nameIndex ? group.backlog : 0..<0
       place(
         batch, then: backlog, of: job, groupIndex: groupIndex, isOtherVersion: false, isDeployed: isDeployed,
         random: &random)
     }
+
+    if !hasCanary { place(others, inGroup: group.name, random: &random) }
+  }
+
+  private mutating func place(
+    _ others: [UInt64: (spec: Shared<Job>, requests: [PlacementRequest])], inGroup name: String, random: inout RandomBits
+  ) {
     for version in others.keys.sorted() {
       guard let (spec, requests) = others[version],
-        let index = spec.value.taskGroups.firstIndex(where: { $0.name == group.name })
+        let index = spec.value.taskGroups.firstIndex(where: { $0.name == name })
       else { continue }
       for batch in batches(requests, of: spec.value.taskGroups[index]) {
         place(batch, of: spec, groupIndex: index, isOtherVersion: true, isDeployed: false, random: &random)
