@@ -22,6 +22,8 @@ extension ClusterHistory {
     let heard: Milliseconds = wasCutOff(run.start.node, from: decided, to: decided) ? start : decided - cluster.latency
     if excuses(.notYetHeard, if: !run.servedThroughout(from: heard, to: time)) { return nil }
 
+    if excuses(.valueFailed, if: isRevertOfSlowTrial(run, at: time)) { return nil }
+
     // What failed too recently for the servers to know counts as available. What they stopped does not.
     let others: [Run] = runs.filter { other in
       other !== run && other.start.job == run.start.job && other.start.group == group
@@ -73,6 +75,17 @@ extension ClusterHistory {
     }
     let isUpdatedInPlace = allocation.first.version != allocation.last.version
     return runs(of: run.start.allocation).first === run && !followsCrash && !isUpdatedInPlace
+  }
+
+  /// Whether `auto_revert` ends a turn with a new value, which began to serve too late for its `healthy_deadline`.
+  private func isRevertOfSlowTrial(_ run: Run, at time: Milliseconds) -> Bool {
+    let own = runs(of: run.start.allocation)
+    guard let before = own.last(where: { $0.start.time < run.start.time }), before.start.value != run.start.value,
+      own.first(where: { $0.start.time > run.start.time })?.start.value == before.start.value
+    else { return false }
+
+    return !run.served(for: JobShape.minHealthyTime + cluster.latency, by: time)
+      && time >= run.start.time + JobShape.healthyDeadline - cluster.latency
   }
 
   /// Whether its allocation is too young to have served for its `min_healthy_time`.

@@ -17,9 +17,11 @@ extension ClusterHistory {
       guard let deployment, deployment.unpromotedGroups.contains(allocation.first.group), deployment.status != "running"
       else { return nil }
 
-      // An update in place does not wait for canaries, so the instances themselves may run that version.
+      // Neither an update in place nor a missing instance without a proven version waits for canaries. So the instances
+      // themselves may run that version.
       let wasTakenInPlace: Bool = allocations.contains { other in
-        other.job.id == job.id && other.first.group == allocation.first.group && other.first.version != version
+        let isEarlier: Bool = other.first.version != version || other.first.createIndex < allocation.first.createIndex
+        return other.job.id == job.id && other.first.group == allocation.first.group && isEarlier
           && other.wasEver { $0.version == version && !$0.isCanary }
       }
       // Where no version has ever become healthy, the one that runs is all there is.

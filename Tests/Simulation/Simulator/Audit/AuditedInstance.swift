@@ -31,8 +31,8 @@ extension StoredAllocation {
   /// Whether its own run has gone wrong, with no new template value that could be the cause.
   var hasFailedUnprovoked: Bool {
     let hasCrashed = taskStates.values.contains { $0.failed || $0.events.contains(where: \.isRestartAfterFailure) }
-    let isSick =
-      deploymentStatus?.healthy == false || deploymentID.isNone && condition.checks.first?.status == .critical
+    let hasStarted = deploymentID.isNone || deploymentStatus?.healthy == true
+    let isSick = deploymentStatus?.healthy == false || hasStarted && condition.checks.first?.status == .critical
     return (hasCrashed || isSick) && !isStandby && !isServerTerminal && !hasTemplateTurn && !hasFailedWithValue
   }
 
