@@ -93,7 +93,8 @@ extension ClusterHistory {
       return "\(job.id) is healthy, although the new copy of a move has failed"
     }
     let armed = lasting(.rebalanceNeverEnds) { job, view in
-      guard job.allocations.contains(where: { $0.isRebalanced && $0.isLive }),
+      // A drain takes over the moves from its node, and its deadline ends them.
+      guard job.live.contains(where: { $0.isRebalanced && view.node($0.node)?.isDraining != true }),
         sourcesOfFailedMoves(of: job, in: view).contains(where: \.isRebalanced)
       else { return nil }
       return "\(job.id) is still being rebalanced, although a move has failed"
