@@ -83,6 +83,18 @@ struct RescheduleHistory {
   }
 }
 
+extension StateReader {
+  /// The failed allocations whose delays `job eval -force-reschedule` ends.
+  ///
+  /// A service's allocation is stopped when it is rescheduled. Its link says less, because it may lead to the copy of a move
+  /// that was given up long before the failure.
+  public func failuresToReschedule(ofJob key: JobKey) -> [StoredAllocation] {
+    allocations(ofJob: key).map(\.value).filter {
+      $0.clientStatus == .failed && !$0.isServerTerminal && ($0.nextAllocation.isNone || !$0.job.value.runsOnEveryNode)
+    }
+  }
+}
+
 extension StoredAllocation {
   /// Whether its group's `reschedule` block lets another take its place should it fail now; true without one.
   public var mayBeTriedAgain: Bool {

@@ -130,9 +130,7 @@ public struct JobEndpoints: Subsystem {
       evaluation.id = id
       if options.forceReschedule {
         var payload = AllocationTransitions()
-        payload.allocations = state.allocations(ofJob: key).filter {
-          $0.value.clientStatus == .failed && $0.value.nextAllocation.isNone && !$0.value.isServerTerminal
-        }.map(\.value.id)
+        payload.allocations = state.failuresToReschedule(ofJob: key).map(\.id)
         payload.transition.forceReschedule = true
         payload.evaluations = [evaluation]
         return .allocationTransitions(payload)

@@ -89,10 +89,9 @@ struct Commands {
 
   func forceReschedule(_ id: String) -> LogEntry? {
     guard let job = state.job(key(id)) else { return nil }
-    let failed = state.allocations(ofJob: job.key).map(\.value).filter { $0.clientStatus == .failed }
 
     var payload = AllocationTransitions()
-    payload.allocations = failed.filter { $0.nextAllocation.isNone && !$0.isServerTerminal }.map(\.id)
+    payload.allocations = state.failuresToReschedule(ofJob: job.key).map(\.id)
     payload.transition.forceReschedule = true
     payload.evaluations = [evaluation(of: job.spec.value, .jobRegister)]
     return .allocationTransitions(payload)
