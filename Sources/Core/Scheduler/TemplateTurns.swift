@@ -108,9 +108,9 @@ public struct TemplateTurns {
     let hasTried = status.waiting.allSatisfy { status.failed.has($0) && allocation.valuesTriedWhileDown.has($0) }
     if hasTried, !allocation.mayServe(state) { return false }
 
-    // Its first check is about to say whether its failure with a value would count.
+    // A check without a result is about to say whether its failure with a value would count.
     let availability = Availability(of: allocation, ignoresChecks: false, state)
-    if allocation.isUntried, availability.mayServe, !availability.serves { return false }
+    if availability.mayServe, !availability.serves { return false }
 
     return budget.permits(stopping: allocation.id, maxParallel: limit) || isRepair(allocation)
   }
