@@ -129,10 +129,11 @@ extension GroupReconciler {
 
   /// Rule 5: a new version ends the reschedule delay, but not the suspicion of the node on which the instance has failed.
   func avoidFailedNodes(_ allocations: [Shared<StoredAllocation>], into decision: inout GroupDecision) {
-    guard !isBatch, decision.placements.contains(where: { $0.cause == .new }) else { return }
+    func hasNoHistory(_ request: PlacementRequest) -> Bool { request.cause == .new || request.cause == .disconnected }
+    guard !isBatch, decision.placements.contains(where: hasNoHistory) else { return }
     let last = lastOfEachInstance(allocations)
 
-    for (position, request) in decision.placements.enumerated() where request.cause == .new {
+    for (position, request) in decision.placements.enumerated() where hasNoHistory(request) {
       guard let previous = last[request.nameIndex]?.value, previous.hasFailedByItself else { continue }
       decision.placements[position].avoidedNodes = [previous.nodeID]
     }
