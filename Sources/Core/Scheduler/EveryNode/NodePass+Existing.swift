@@ -31,9 +31,6 @@ extension NodePass {
         updates.ignore += 1
       } else if job.type == .system, isCurrent, value.clientStatus != .lost, !crowded.contains(value.id) {
         retry(allocation, &occupied, &plan)
-      } else if job.type == .system, crowded.contains(value.id), !value.isServerTerminal, value.nextAllocation.isNone {
-        // Another node has taken its place. As long as it is to run, it looks as if it were still wanted.
-        plan.stop(allocation, .nodeNoLongerEligible)
       }
       return
     }
@@ -111,6 +108,25 @@ extension NodePass {
       occupied.insert(slot)
       updates.ignore += 1
       plan.waits.add(.notRescheduled(allocation, .attempts), to: group.name)
+    }
+  }
+
+  /// Stops the failed allocations on nodes that the job excludes by now, or whose place another node has taken. As long as they
+  /// are to run, they count as instances that are down.
+  /// - Parameter allocations: the newest first.
+  mutating func giveUpFailures(
+    among allocations: [Shared<StoredAllocation>], besides occupied: Set<Int>, _ plan: inout SchedulingRun
+  ) {
+    guard job.type == .system else { return }
+
+    var seen: Set<Identifier> = []
+    for last in allocations where seen.insert(last.value.nodeID).inserted {
+      guard last.value.clientStatus == .failed, !last.value.isServerTerminal,
+        let slot = plan.columns.slot(of: last.value.nodeID), plan.columns.isCandidate(slot), !occupied.contains(slot),
+        !suits(slot, plan.columns) || distinctObstacle(on: slot, &plan) != nil
+      else { continue }
+
+      plan.stop(last, .nodeNoLongerEligible)
     }
   }
 

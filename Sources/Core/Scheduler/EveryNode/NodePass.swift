@@ -116,6 +116,7 @@ struct NodePass {
 
     let running: Int = outcome.nodes
     fill(besides: occupied, step, &plan, &random)
+    giveUpFailures(among: ordered, besides: occupied, &plan)
     countExcludedNodes(plan.columns)
     replace(outdated, step, starting: outcome.nodes - running, &plan, &random)
 

@@ -27,7 +27,7 @@ struct Headcount {
       // It can do nothing about a node that is gone, or on which the group was down before.
       let instances = Instance.lastAllocations(of: job, among: all).filter { $0.isWantedOnItsNode(state) }
       let leftOut = Rollout(of: group, in: job, among: all, state).nodesOutsideBudget(among: instances, of: job, state)
-      let missing = instances.filter { $0.isTerminal && !leftOut.contains($0.nodeID) && $0.isRetried(in: job, state) }
+      let missing = instances.filter { $0.isTerminal && !leftOut.contains($0.nodeID) }
 
       live = own.filter { $0.value.isWantedOnItsNode(state) && !leftOut.contains($0.value.nodeID) }
       desired = Set(live.map { Instance($0.value) }).count + max(starting, missing.count)
@@ -74,10 +74,4 @@ extension StoredAllocation {
 
   /// Whether a system job's allocation has failed on a node that is drained, ineligible or lost by now, so that nothing replaces it.
   func hasFailedOnClosedNode(_ state: StateReader) -> Bool { clientStatus == .failed && !isWantedOnItsNode(state) }
-
-  /// An earlier version's failure may be on a node that the job has left since. Then the group waits for no capacity there.
-  fileprivate func isRetried(in job: Job, _ state: StateReader) -> Bool {
-    runs(job) || state.evaluation(followupEvalID)?.value.status == .pending
-      || state.job(jobKey)?.queued[groupName] ?? 0 > 0
-  }
 }
