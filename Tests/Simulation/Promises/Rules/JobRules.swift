@@ -147,7 +147,12 @@ extension ClusterHistory {
         guard copy.index == new.first.index, let life = allocation(copy.id), life !== old else { return false }
         return life.firstTime { $0.clientStatus == "lost" }.map((failed.endedAt...time).contains) == true
       }
-      if excuses(.nodeLost, if: replacesLostCopy) { return nil }
+      // Likewise if the move was given up, and the first copy has then had to stop.
+      let replacesStoppedCopy: Bool = new.job.allocations(of: new.first.group).contains { copy in
+        guard copy.index == new.first.index, let life = allocation(copy.id), life !== old else { return false }
+        return (failed.endedAt...time).contains(life.stoppedAt) && wasTarget(life, of: [.stopAllocation], by: time)
+      }
+      if excuses(.nodeLost, if: replacesLostCopy) || excuses(.forcedMove, if: replacesStoppedCopy) { return nil }
       if excuses(.checkpoint, if: resumesOriginal) || excuses(.alreadyMoving, if: wasMoving) { return nil }
       if excuses(.newVersion, if: hasNewValue || isChanged) || excuses(.gangBroken, if: hasLostMember) { return nil }
 

@@ -35,7 +35,7 @@ extension ClusterHistory {
     // Its instance is not down while another copy serves.
     if others.contains(where: { instance(of: $0) == instance(of: run) && isRegular($0, at: time) }) { return nil }
 
-    if available == 0, leavesExcludedNode(allocation, in: recent) {
+    if available == 0, leavesExcludedNode(allocation, in: recent), !servedOnKeptNode(whenStopping: run, of: recent) {
       return Violation(.outage, at: time, "\(run) leaves its node before the new version serves on another")
     }
 
@@ -142,6 +142,16 @@ extension ClusterHistory {
     let deciding: JobView = views(from: old.stoppedAt, to: old.stoppedAt).first?.job(job.id) ?? job
     return isStopped && !excuses(.restartRequested, if: wasMovedOnRequest)
       && ClusterShape.rack(of: old.first.node) == shape(of: deciding).avoidedRack
+  }
+
+  /// The only node that a system job keeps may begin a restart just after the stop of the others has been ordered.
+  private func servedOnKeptNode(whenStopping run: Run, of recent: [JobView]) -> Bool {
+    guard let ordered = auditedStops[run.start.allocation]?.last, let job = recent.last else { return false }
+
+    return runs.contains {
+      $0.start.job == run.start.job && $0.start.group == run.start.group && $0.served(from: ordered, to: ordered)
+        && ClusterShape.rack(of: $0.start.node) != shape(of: job).avoidedRack
+    }
   }
 
   private func isRegular(_ run: Run, at time: Milliseconds) -> Bool {
