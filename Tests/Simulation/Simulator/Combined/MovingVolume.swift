@@ -56,6 +56,7 @@ extension CombinedWorkload {
 
     guard let stored = committed.hostVolumes[Self.volumeID]?.value, stored.move != nil || committed.isMissing(stored)
     else { return }
+    simulator.note("volume: \(stored.move.map { "\($0.phase)" } ?? "missing")")
     propose { state, _ in
       guard state.hostVolumes[stored.id]?.value == stored else { return nil }
       return (adoption(of: stored, state) ?? nextChange(of: stored, state)).map(LogEntry.hostVolumeChange)
