@@ -172,7 +172,8 @@ extension SchedulingRun {
   }
 
   private mutating func place(
-    _ others: [UInt64: (spec: Shared<Job>, requests: [PlacementRequest])], inGroup name: String, random: inout RandomBits
+    _ others: [UInt64: (spec: Shared<Job>, requests: [PlacementRequest])], inGroup name: String,
+    random: inout RandomBits
   ) {
     for version in others.keys.sorted() {
       guard let (spec, requests) = others[version],

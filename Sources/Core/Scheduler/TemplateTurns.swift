@@ -53,7 +53,9 @@ public struct TemplateTurns {
     for allocation in asking {
       if allocation.templates.waiting.allSatisfy(halts.promoted.has) {
         // A disconnected allocation goes on asking, however often it is ordered.
-        let isOrdered = allocation.templateOrder.map { $0.verdict == .force && $0.request == allocation.templates.request }
+        let isOrdered = allocation.templateOrder.map {
+          $0.verdict == .force && $0.request == allocation.templates.request
+        }
         if isOrdered != true { entry.orders.append(allocation.order(.force)) }
       } else if let halt = halts.halt(of: allocation) {
         var order: TemplateOrder = allocation.order(.halt)

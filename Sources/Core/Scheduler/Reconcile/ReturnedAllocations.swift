@@ -197,7 +197,8 @@ extension GroupReconciler {
     }
     if serves(preferred) || !serves(other) { return keepPreferred }
 
-    let returnedAt: Timestamp = [original, replacement].compactMap(\.allocStates.last?.time).max() ?? original.createTime
+    let returnedAt: Timestamp =
+      [original, replacement].compactMap(\.allocStates.last?.time).max() ?? original.createTime
     let deadline: Timestamp = returnedAt + (group.migrate?.healthyDeadline ?? .minutes(5))
     if now < deadline { return .wait(isForOriginal: isForOriginal, until: deadline) }
     return isForOriginal ? .keepReplacement : .keepOriginal

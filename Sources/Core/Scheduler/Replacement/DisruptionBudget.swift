@@ -193,7 +193,8 @@ package struct DisruptionBudget {
   /// Whether a refused stop waits for an allocation that is available, and whose move has not got under way.
   var awaitsMoveWithoutStandby: Bool {
     guard let awaited = unavailable.flatMap({ members[$0.value.id] }) else { return false }
-    return awaited.role == .leaving && awaited.availability.isAvailable && !prepared.contains(awaited.allocation.value.id)
+    return awaited.role == .leaving && awaited.availability.isAvailable
+      && !prepared.contains(awaited.allocation.value.id)
   }
 
   /// What a refused stop waits for: an instance that is down rather than one that is on its way up.

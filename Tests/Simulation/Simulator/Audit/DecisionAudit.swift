@@ -42,7 +42,9 @@ struct DecisionAudit {
       if payload.revertedJob != nil { judgeRollback(payload.updates[0], before, &findings) }
     case .deploymentPromotion(let promotion): judgePromotion(of: promotion.deployment, before, &findings)
     case .allocationClientUpdates(let reports):
-      for allocation in reports.updates.compactMap({ after.allocation($0.id)?.value }) { noteReport(of: allocation, after) }
+      for allocation in reports.updates.compactMap({ after.allocation($0.id)?.value }) {
+        noteReport(of: allocation, after)
+      }
     case .restoreEnd:
       takenDown = [:]
       fallen = []
