@@ -142,6 +142,8 @@ public struct TemplateTurns {
 
   /// What a job's health says of the rollout; nil without one.
   package var progress: (text: String, haltedBy: Identifier?)? {
+    // A disconnected allocation's last report would stand for as long as its node is away.
+    let asking: [StoredAllocation] = asking.filter { $0.clientStatus != .unknown }
     let remedy: String =
       asking.first.map {
         "; set a new value, or restart all with this one by `serai job promote -templates \($0.jobKey.asCommandTarget)`"
@@ -155,7 +157,6 @@ public struct TemplateTurns {
       }
     }
 
-    // A disconnected allocation's last report would stand for as long as its node is away.
     let counted: [StoredAllocation] = all.filter { $0.isTakenByValue && $0.clientStatus != .unknown }
     if let broken = counted.first(where: { [.broken, .reverting].contains($0.templates.phase) }) {
       return (halted(broken.templates.taken, by: broken.id, broken.templates.failure), broken.id)
