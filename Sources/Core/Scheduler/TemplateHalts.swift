@@ -190,7 +190,8 @@ extension StoredAllocation {
   }
 
   /// Whether it has had no order, and has never been available. Its node tries values by itself when a task keeps failing.
-  var hasOnlyFailedUnasked: Bool { templateOrder == nil && (isUntried || deploymentStatus?.healthy == false) }
+  var hasOnlyFailedUnasked: Bool { templateOrder == nil && deploymentStatus?.healthy != true
+      && (isUntried || deploymentStatus?.healthy == false || rescheduleTracker != nil) }
 
   /// The values that it got while it was down, and the newer ones for which its node has cut that turn short.
   var blamelessValues: [SourceChange] {
