@@ -381,7 +381,10 @@ final class GroupStatus {
         isChanging = true
         var step: String = standby.clientDescription.isEmpty ? "" : ": \(standby.clientDescription)"
         if standby.condition.preparation == .ready, let volume = state.awaitedVolumes(of: standby).first {
-          step = " is prepared, and waits for the move of volume \"\(volume.name)\""
+          // The move has no deadline, and may itself wait for the budget of another job.
+          let cancel = "serai volume move -cancel \(commandTarget(volume.id.description, in: volume.namespace))"
+          let remedy = volume.move?.phase == .waiting ? "; `\(cancel)` gives the move up" : ""
+          step = " is prepared, and waits for the move of volume \"\(volume.name)\"\(remedy)"
         }
         note(HealthCondition(.rollout, "a replacement on node \"\(standby.nodeName)\"\(step)", of: standby.id))
       } else if standby.clientStatus == .failed, isRetried {

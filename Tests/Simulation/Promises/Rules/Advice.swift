@@ -1,6 +1,7 @@
 /// What a job's reason tells an operator to do. It is read from the sentence, as the operator would read it.
 package enum Advice: CaseIterable, Sendable {
   case purgeNode, giveUpDisk, makeEligible, setNewValue, promoteTemplates, promote, runNewVersion, forceReschedule
+  case cancelMove
 
   private var phrases: [String] {
     switch self {
@@ -11,6 +12,7 @@ package enum Advice: CaseIterable, Sendable {
     case .promoteTemplates: ["`serai job promote -templates "]
     case .promote: ["`serai deployment promote "]
     case .runNewVersion: ["a new version of the job"]
+    case .cancelMove: ["`serai volume move -cancel "]
     case .forceReschedule: ["`serai job eval -force-reschedule "]
     }
   }

@@ -149,7 +149,7 @@ package enum Action: String, ClosedText {
   /// Moves the dynamic host volume to `node`.
   case moveVolume
   /// Commands that a job's reason can name.
-  case promoteTemplates, forceReschedule, purgeNode
+  case promoteTemplates, forceReschedule, purgeNode, cancelMove
   /// Until its end, the GPU number `amount` of `node` has a fatal error.
   case breakDevice
   /// Moves the tag of the containers' image to a new digest.

@@ -43,6 +43,15 @@ extension CombinedWorkload {
     return .hostVolumeChange(move.change(of: move.volumes[0], entering: .copying, state, random: &simulator.random))
   }
 
+  /// Nil if no move can be given up.
+  func cancelVolumeMove() -> LogEntry? {
+    guard let state = leader?.server.replica.state.reader, let move = VolumeMove.all(in: state).first,
+      move.phase.isReversible
+    else { return nil }
+
+    return .hostVolumeChange(move.change(of: move.volumes[0], entering: .undoing, state, random: &simulator.random))
+  }
+
   private var leaderDryRun: DryRun? {
     guard let state = leader?.server.replica.state else { return nil }
 

@@ -91,6 +91,7 @@ extension CombinedWorkload {
       guard case .templateOrders(let payload)? = commands.promoteTemplates(of: step.job) else { return nil }
       audit.promotedValues[step.job, default: []] += payload.orders.flatMap(\.changes)
       return .templateOrders(payload)
+    case .cancelMove: return cancelVolumeMove()
     case .forceReschedule: return commands.forceReschedule(step.job)
     case .purgeNode: return commands.purge(node)
     case .moveVolume: return moveVolume(to: node)

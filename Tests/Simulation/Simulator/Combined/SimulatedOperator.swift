@@ -60,6 +60,7 @@ struct SimulatedOperator {
     switch advice {
     case .promote: play(.promote) { $0.job = job.id }
     case .promoteTemplates: play(.promoteTemplates) { $0.job = job.id }
+    case .cancelMove: play(.cancelMove) { _ in }
     case .forceReschedule: play(.forceReschedule) { $0.job = job.id }
     case .runNewVersion, .giveUpDisk: submitCorrection(of: job, givingUpDisk: advice == .giveUpDisk)
     case .setNewValue:
