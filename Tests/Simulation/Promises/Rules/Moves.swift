@@ -47,12 +47,23 @@ extension ClusterHistory {
     guard let time = standby.firstTime({ $0.isStandby && $0.clientStatus == "failed" }), isFreeToMove(standby),
       shape(of: standby.job).groups.allSatisfy({ $0.flaw == .sound }),
       !excuses(.awaitsDisk, if: group(of: standby.first).writesVolume),
-      let other = alternatives(to: standby, from: time, to: time).min()
+      let other = nodesOwedATry(after: standby, at: time).min()
     else { return nil }
 
     let statuses = views(from: time - 1, to: time).map { $0.job(standby.job.id)?.deployment?.status }
     guard statuses.first == "running", statuses.last == "failed" else { return nil }
     return Violation(.nodeBlocksUpdate, at: time, "\(standby) fails its deployment, but fits on node \(other)")
+  }
+
+  /// A version gets three standbys for each instance, and one of them on the old allocation's node.
+  private func nodesOwedATry(after standby: AllocationLife, at time: Milliseconds) -> Set<Int> {
+    let mostStandbys = 3
+    let own = standby.job.allocations(of: standby.first.group).filter { $0.index == standby.first.index }
+    let fitting = alternatives(to: standby, from: time, to: time)
+
+    let tries = own.count { $0.isStandby && $0.version == standby.first.version }
+    return excuses(.failedElsewhere, if: tries >= mostStandbys)
+      ? fitting.intersection(own.filter(\.isLive).map(\.node)) : fitting
   }
 
   /// A move that overlaps takes nothing away, so it waits for no sick instance.

@@ -236,6 +236,15 @@ extension ClusterHistory {
     return old.outcome == .crashed || !old.served(from: end, to: end)
   }
 
+  /// Whether an allocation had served only for a moment when it was restarted for this run.
+  private func hadJustComeUp(before trial: Run) -> Bool {
+    guard let old = runs(of: trial.start.allocation).last(where: { $0.start.time < trial.start.time }),
+      let end = old.signalledAt
+    else { return false }
+
+    return !old.servedThroughout(from: end - cluster.latency, to: end)
+  }
+
   /// Once an instance has returned from a bad value to a good one, no other of its group gets the bad one, as long
   /// as its own value works.
   private func haltedValue(_ run: Run) -> Violation? {
@@ -268,6 +277,7 @@ extension ClusterHistory {
 
       // An instance that was already down says nothing about a value.
       if excuses(.oldValueFails, if: wasDown(before: tried)) { return false }
+      if excuses(.notYetHeard, if: hadJustComeUp(before: tried)) { return false }
 
       // The servers had not heard of the failure when they gave the turn.
       let lastChance: Milliseconds = (before?.signalledAt ?? time) - cluster.latency
