@@ -33,7 +33,8 @@ extension ClusterHistory {
     return view.jobs.compactMap { job in
       // Periodic launches come and go without an operator.
       guard !job.reason.isEmpty, !job.isStopped, shape(of: job).launch == .once else { return nil }
-      let advice = remedy(for: job, in: view).map { [$0] } ?? Advice.all(in: job.reason)
+      let offered = Advice.all(in: job.reason).filter { $0 != .cancelMove || isVolumeHeld(in: view) }
+      let advice = remedy(for: job, in: view).map { [$0] } ?? offered
       if !advice.isEmpty { return (job, advice) }
 
       // A batch job may end in failure, and `unsettled` judges one that does not end.
@@ -44,6 +45,16 @@ extension ClusterHistory {
       if excuses(.rescheduleDelay, if: reasons.contains("delay") && hasLongDelay) { return nil }
       if excuses(.awaitsNode, if: reasons.contains("disconnected")) { return nil }
       return (job, [])
+    }
+  }
+
+  /// Whether a job that uses the volume cannot spare an instance. Otherwise the volume's move has to end by itself.
+  private func isVolumeHeld(in view: ClusterView) -> Bool {
+    view.jobs.contains { job in
+      job.groups.contains { group in
+        shape(of: job).group(group.number).volume == .movable && !job.live(of: group.number).isEmpty
+          && (group.passing < group.count || job.reason.contains("halted"))
+      }
     }
   }
 
