@@ -33,10 +33,9 @@ struct Booking: Equatable {
   /// The allocations whose resources it takes as soon as they have ended.
   var awaited: [Identifier] { startsAfter.filter { $0 != sharesWith } }
 
-  var amounts: [Resource: Int] {
-    var amounts: [Resource: Int] = [
-      .cpu: Int(demand.cpu), .memory: Int(demand.memory), .disk: Int(demand.disk), .allocations: 1,
-    ]
+  /// Its ports, cores and devices.
+  var exclusiveAmounts: [Resource: Int] {
+    var amounts: [Resource: Int] = [:]
 
     // A group may give one port several labels.
     for port in ports where !port.ignoreCollision {

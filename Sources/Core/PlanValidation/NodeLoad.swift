@@ -1,4 +1,5 @@
 import Codec
+import State
 
 /// How much of each resource the allocations of a node use together.
 ///
@@ -11,23 +12,36 @@ struct NodeLoad {
 
   init(_ bookings: [Booking], stopping isStopping: (Identifier) -> Bool) {
     let handedOver = Set(bookings.flatMap(\.awaited).filter(isStopping))
-    let byID = Dictionary(bookings.map { ($0.id, $0) }) { first, _ in first }
+
+    // A full node has hundreds of bookings, so these four are summed without hashing.
+    var (cpu, memory, disk, allocations) = (0, 0, 0, 0)
 
     for booking in bookings where !handedOver.contains(booking.id) {
+      let predecessor = booking.sharesWith.flatMap { id in bookings.first { $0.id == id } }
       // A standby whose predecessor has ended has lost its claim. It is checked again if a plan releases it.
-      if let predecessor = booking.sharesWith, byID[predecessor] == nil { continue }
+      if booking.sharesWith != nil, predecessor == nil { continue }
 
-      let shared = booking.sharesWith.flatMap { byID[$0] }?.amounts ?? [:]
-      for (resource, amount) in booking.amounts {
+      cpu += max(Int(booking.demand.cpu) - Int(predecessor?.demand.cpu ?? 0), 0)
+      memory += max(Int(booking.demand.memory) - Int(predecessor?.demand.memory ?? 0), 0)
+      disk += max(Int(booking.demand.disk) - Int(predecessor?.demand.disk ?? 0), 0)
+      if predecessor == nil { allocations += 1 }
+
+      let shared = predecessor?.exclusiveAmounts ?? [:]
+      for (resource, amount) in booking.exclusiveAmounts {
         amounts[resource, default: 0] += max(amount - shared[resource, default: 0], 0)
       }
     }
+
+    amounts[.cpu] = cpu
+    amounts[.memory] = memory
+    amounts[.disk] = disk
+    amounts[.allocations] = allocations
   }
 
   /// The load before any of the allocations has ended: without those that wait, and with all that they wait for.
   init(ofStarted bookings: [Booking]) {
     let present = Set(bookings.map(\.id))
-    self.init(bookings.filter { present.isDisjoint(with: $0.startsAfter) }) { _ in false }
+    self.init(bookings.filter { !$0.startsAfter.contains(where: present.contains) }) { _ in false }
   }
 
   var resources: [Resource] { Array(amounts.keys) }
