@@ -94,18 +94,18 @@ public struct PlanValidator {
     guard let slot = columns.slot(of: id), !fitsFreeCapacity(added, slot, columns), let node = state.node(id)?.value
     else { return nil }
 
-    let present = columns.held[slot].compactMap { state.allocation($0.id)?.value }
-    let stopping = Set(present.filter(\.isServerTerminal).map(\.id))
-    let changed = Set(added.map(\.id))
+    let present = columns.held[slot].compactMap { state.allocation($0.id) }
+    let stopping = Set(present.filter { $0.value.isServerTerminal }.map(\.value.id))
     // A cancelled standby has never run, so its resources are free at once.
-    let kept = present.filter { !changed.contains($0.id) && !($0.isStandby && stopped.contains($0.id)) }
+    let cancelled = present.filter { $0.value.isStandby && stopped.contains($0.value.id) }.map(\.value.id)
+    let gone = Set(added.map(\.id) + cancelled)
 
-    let old = present.map { Booking($0) }
-    var new = kept.map { Booking($0) } + added
+    let old = present.map { Booking($0.value) }
+    var new = old.filter { !gone.contains($0.id) } + added
     for position in new.indices where released.contains(new[position].id) { new[position].sharesWith = nil }
 
     let diskTotal = Int(columns.diskTotal[slot])
-    let before = NodeLoad(old, stopping: stopping.contains)
+    var before: NodeLoad { NodeLoad(old, stopping: stopping.contains) }
     let after = NodeLoad(new) { stopping.contains($0) || stopped.contains($0) }
     if let problem = overbooking(from: before, to: after, on: node, diskTotal: diskTotal) { return problem }
 
@@ -117,6 +117,8 @@ public struct PlanValidator {
 
   /// Any megabyte is as good as another, but the heir of a port, core or device has to wait for the very allocation that has it.
   private func earlyTakeOver(by placed: [Booking], among all: [Booking], on node: Node) -> String? {
+    guard placed.contains(where: { $0.sharesWith == nil && !$0.startsAfter.isEmpty }) else { return nil }
+
     let byID = Dictionary(all.map { ($0.id, $0) }) { first, _ in first }
     let started = all.filter { $0.startsAfter.allSatisfy { byID[$0] == nil } }
 
@@ -141,8 +143,15 @@ public struct PlanValidator {
   }
 
   /// - Parameter diskTotal: the MB that no job keeps. Only a load beyond them needs a look at the node's ended allocations.
-  private func overbooking(from before: NodeLoad, to after: NodeLoad, on node: Node, diskTotal: Int) -> String? {
-    after.resources.filter { after[$0] > before[$0] }.compactMap { resource -> String? in
+  private func overbooking(from earlier: @autoclosure () -> NodeLoad, to after: NodeLoad, on node: Node, diskTotal: Int)
+    -> String?
+  {
+    // The earlier load only excuses an excess, and most plans have none.
+    let suspects = after.resources.filter { after[$0] > $0.capacity(on: node) || $0 == .disk && after[$0] > diskTotal }
+    if suspects.isEmpty { return nil }
+
+    let before = earlier()
+    return suspects.filter { after[$0] > before[$0] }.compactMap { resource -> String? in
       let data = resource == .disk && after[resource] > diskTotal ? DataLoad(on: node, for: plan, state) : nil
       let capacity = resource.capacity(on: node) - (data?.taken ?? 0)
       guard after[resource] > max(capacity, before[resource] + (data?.inherited ?? 0)) else { return nil }
