@@ -4,17 +4,38 @@ import State
 
 /// Gives nodes their allocations.
 extension NodePass {
-  /// Places the group on the nodes that lack it.
+  /// Places the group on the nodes that lack it. The canaries that this uses up are taken from the step.
   mutating func fill(
-    besides occupied: Set<Int>, _ step: SystemRollout.Step, _ plan: inout SchedulingRun, _ random: inout RandomBits
+    besides occupied: Set<Int>, _ step: inout SystemRollout.Step, _ plan: inout SchedulingRun, _ random: inout RandomBits
   ) {
     // In the order of the nodes' ids: slots depend on who registered first.
     let ids: [Identifier] = plan.columns.ids
-    let empty: [Int] = selection.slots(plan.columns, among: scope).map(Int.init).filter { !occupied.contains($0) }
+    var empty: [Int] = selection.slots(plan.columns, among: scope).map(Int.init).filter { !occupied.contains($0) }
+    empty.sort { ids[$0] < ids[$1] }
+
+    // Rule 4: a node that an earlier candidate has broken gets the canary. It uses the budget, so no other node could.
+    for slot in empty where step.areCanaries && step.replacements > 0 && isBroken(slot) {
+      guard allowedNodes == nil, suits(slot, plan.columns), distinctObstacle(on: slot, &plan) == nil else { continue }
+
+      counts.evaluated += 1
+      empty.removeAll { $0 == slot }
+      guard place(on: slot, replacing: nil, isCanary: true, &plan, &random) else { continue }
+
+      step.replacements -= 1
+      updates.place += 1
+      outcome.nodes += 1
+    }
+
 
     // Where too few of its nodes stay, the version proves itself on those that it moves to.
     let canaries: Int = step.areCanaries ? step.replacements - outcome.outdated : 0
-    fill(empty.sorted { ids[$0] < ids[$1] }, canaries: canaries, step, &plan, &random)
+    fill(empty, canaries: canaries, step, &plan, &random)
+  }
+
+  /// Whether an earlier version has failed on a node that the rollout does not leave out.
+  private func isBroken(_ slot: Int) -> Bool {
+    guard let last = before[slot]?.value, !leftOut.contains(slot) else { return false }
+    return last.clientStatus == .failed && !last.isServerTerminal && !last.runs(job)
   }
 
   /// Places the group on a node whose allocation this plan stops. Left empty until the next evaluation, the node would not

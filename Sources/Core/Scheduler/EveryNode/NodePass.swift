@@ -101,7 +101,7 @@ struct NodePass {
     excluded.isOneStopping = allocations.contains { $0.value.isServerTerminal && $0.value.holdsResources }
     let moving: Int = excluded.records.isEmpty ? 0 : min(excluded.records.count, openNodes(besides: occupied, &plan))
 
-    let step: SystemRollout.Step =
+    var step: SystemRollout.Step =
       rollout?.step(
         outdated: outcome.outdated + moving, nodes: outcome.nodes + moving, current: current, isDeployed: isDeployed,
         now: plan.now)
@@ -115,7 +115,7 @@ struct NodePass {
     }
 
     let running: Int = outcome.nodes
-    fill(besides: occupied, step, &plan, &random)
+    fill(besides: occupied, &step, &plan, &random)
     giveUpFailures(among: ordered, besides: occupied, &plan)
     countExcludedNodes(plan.columns)
     replace(outdated, step, starting: outcome.nodes - running, &plan, &random)
