@@ -56,7 +56,10 @@ extension ClusterHistory {
       return cluster.quota == 0 || used + shape.demand(of: group) <= cluster.quota
     }
     let isOnlyInstance: Bool = available == 0 && recent.allSatisfy { $0.count(of: group) == 1 }
+    let followsVolume: Bool =
+      shape.group(group).volume == .movable && !steps([.moveVolume], from: allocation.placedAfter, to: time).isEmpty
     if isOnlyInstance, shape.allowsOverlap(in: group), mustOverlap(allocation, stoppedAt: time),
+      !excuses(.forcedMove, if: followsVolume),
       !excuses(.noRoomForOverlap, if: !hasQuota)
     {
       return Violation(.gapDespiteCanary, at: time, "\(run) is stopped before its replacement serves")
