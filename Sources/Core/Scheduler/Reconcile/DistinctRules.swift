@@ -43,7 +43,7 @@ extension SchedulingRun {
     // An earlier version may be placed again while a rollout is halted.
     let hasRules: Bool =
       job.hasDistinctRules || allocations.contains { !$0.value.runs(job) && $0.value.job.value.hasDistinctRules }
-      || state.job(key)?.provenVersions.contains(where: \.spec.value.hasDistinctRules) == true
+      || state.job(key)?.versions.contains(where: \.spec.value.hasDistinctRules) == true
     guard hasRules else { return [] }
 
     let suitability: NodeSuitability = .init(job: job, columns: columns)
