@@ -190,8 +190,10 @@ extension StoredAllocation {
   }
 
   /// Whether it has had no order, and has never been available. Its node tries values by itself when a task keeps failing.
-  var hasOnlyFailedUnasked: Bool { templateOrder == nil && deploymentStatus?.healthy != true
-      && (isUntried || deploymentStatus?.healthy == false || rescheduleTracker != nil) }
+  var hasOnlyFailedUnasked: Bool { templateOrder == nil && (isOnTrial || deploymentStatus?.healthy == false) }
+
+  /// Whether it has no verdict, and either waits for one or replaces an allocation that has failed.
+  var isOnTrial: Bool { isUntried || deploymentStatus?.healthy == nil && rescheduleTracker != nil }
 
   /// The values that it got while it was down, and the newer ones for which its node has cut that turn short.
   var blamelessValues: [SourceChange] {

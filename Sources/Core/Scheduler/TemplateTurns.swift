@@ -101,7 +101,7 @@ public struct TemplateTurns {
     if allocation.isTakenByValue { return false }
 
     // An allocation that has yet to serve may be failing because of its version.
-    return allocation.isDown(state) || allocation.isUntried && !allocation.mayServe(state)
+    return allocation.isDown(state) || allocation.isOnTrial && !allocation.mayServe(state)
   }
 
   private func mayRestart(_ allocation: StoredAllocation, within budget: DisruptionBudget) -> Bool {
