@@ -498,11 +498,17 @@ private struct JobGoal {
       return breakdown.time <= failedAt && failedAt <= deployedAt
     }
     // Rule 4: a node on which an earlier candidate has failed counts.
-    let hadFailedCandidate: Bool = job.allocations(of: group).contains { old in
-      old.node == badNode && old.version < job.version && old.clientStatus == "failed" && !old.isOutsideDeployment
-        && !job.deployments.contains { $0.version == old.version && $0.status == "successful" }
-        && job.deployments.contains { $0.version < old.version && $0.status == "successful" }
+    let hadFailedCandidate: Bool = history.allocations.contains { old in
+      let last = old.last
+      guard old.job.id == job.id, last.group == group, last.node == badNode, last.clientStatus == "failed",
+        !last.isOutsideDeployment, last.version > 0, last.version < job.version
+      else { return false }
+
+      return !history.views.contains { view in
+        view.job(job.id)?.deployments.contains { $0.version == last.version && $0.status == "successful" } == true
+      }
     }
+
     // Where the old version served nowhere, nothing has shown that the node is at fault.
     let hadWorkedElsewhere: Bool = job.allocations(of: group).filter { $0.node != badNode }.contains { old in
       history.runs(of: old.id).contains {
