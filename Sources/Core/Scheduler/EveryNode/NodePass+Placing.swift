@@ -6,7 +6,8 @@ import State
 extension NodePass {
   /// Places the group on the nodes that lack it. The canaries that this uses up are taken from the step.
   mutating func fill(
-    besides occupied: Set<Int>, _ step: inout SystemRollout.Step, _ plan: inout SchedulingRun, _ random: inout RandomBits
+    besides occupied: Set<Int>, _ step: inout SystemRollout.Step, _ plan: inout SchedulingRun,
+    _ random: inout RandomBits
   ) {
     // In the order of the nodes' ids: slots depend on who registered first.
     let ids: [Identifier] = plan.columns.ids
@@ -25,7 +26,6 @@ extension NodePass {
       updates.place += 1
       outcome.nodes += 1
     }
-
 
     // Where too few of its nodes stay, the version proves itself on those that it moves to.
     let canaries: Int = step.areCanaries ? step.replacements - outcome.outdated : 0

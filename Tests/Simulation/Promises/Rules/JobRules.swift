@@ -118,7 +118,8 @@ extension ClusterHistory {
       // It was being replaced anyway, or a new value or version has given it a new chance.
       let wasMoving: Bool =
         wasForcedToStop(old, at: min(new.placedBy, time)) || !drains(of: old, by: time).isEmpty || new.first.isStandby
-        || wasTarget(old, of: [.moveAllocation], by: old.firstTime(\.hasEnded) ?? failed.endedAt) && old.stoppedAt <= new.placedBy
+        || wasTarget(old, of: [.moveAllocation], by: old.firstTime(\.hasEnded) ?? failed.endedAt)
+          && old.stoppedAt <= new.placedBy
       // The replacement may start with the old value, and get the new one in its turn.
       let wasValueSet: Bool =
         shape.hasTemplate && !steps([.setValue], from: failed.endedAt - cluster.latency, to: new.placedBy).isEmpty
