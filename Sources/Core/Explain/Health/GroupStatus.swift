@@ -168,7 +168,9 @@ final class GroupStatus {
         return isBatch && allocation.job.value.version == version && !isTakenOver
       }
       guard allocation.isClientTerminal else { return true }
-      guard allocation.job.value.version == version else { return false }
+      // While a deployment is held, the node is tried again with the earlier version.
+      let awaitsRetry: Bool = state.evaluation(allocation.followupEvalID)?.value.status == .pending
+      guard allocation.job.value.version == version || awaitsRetry && !isBatch else { return false }
       let node: Node? = state.node(allocation.nodeID)?.value
       return isBatch || node?.status == .ready && node?.schedulingEligibility == .eligible
     }
