@@ -193,7 +193,9 @@ extension GroupReconciler {
     }
 
     func serves(_ allocation: StoredAllocation) -> Bool {
-      Availability(of: allocation, ignoresChecks: group.migrate?.healthCheck == "task_states", state).serves
+      // A copy can get a turn with a template just because the other copy serves.
+      !allocation.hasTemplateTurn
+        && Availability(of: allocation, ignoresChecks: group.migrate?.healthCheck == "task_states", state).serves
     }
     if serves(preferred) || !serves(other) { return keepPreferred }
 
