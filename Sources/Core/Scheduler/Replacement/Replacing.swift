@@ -149,7 +149,8 @@ extension SchedulingRun {
     else { return false }
 
     let nodes: [Node] = [standby.nodeID, replacement.old.value.nodeID].compactMap { state.node($0)?.value }
-    return GroupRequirement(job: job, group: group).distinctProperties.allSatisfy { rule in
+    let ownRules: GroupRequirement = .init(job: standby.job.value, group: standby.group ?? group)
+    return (GroupRequirement(job: job, group: group).distinctProperties + ownRules.distinctProperties).allSatisfy { rule in
       Set(nodes.map(Operand(rule.text).value(on:))).count == nodes.count
     }
   }
