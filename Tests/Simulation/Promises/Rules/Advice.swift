@@ -67,7 +67,13 @@ extension ClusterHistory {
 
   /// What is left once the operator has followed all advice, and waited.
   package var deadEnds: [Violation] {
-    openJobs.map { job, advice in
+    // No new version helps a system job onto a node that is full. Its wait reason may name a graver lack.
+    let open = openJobs.filter { job, _ in
+      let lacksCapacity = job.deployment?.status == "failed" && job.reason.contains("could not be placed")
+      return !excuses(.noCapacity, if: lacksCapacity && shape(of: job).isOnEveryNode)
+    }
+
+    return open.map { job, advice in
       Violation(
         advice.isEmpty ? .noAdvice : .adviceFails, at: views.last?.time ?? 0,
         "\(job.id) stays \(job.health): \(job.reason)")

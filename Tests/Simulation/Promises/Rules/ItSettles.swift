@@ -443,10 +443,10 @@ private struct JobGoal {
   /// A lower count has ended its instance. The higher count that brings the index back waits for its canaries.
   private func isAddedAgainByUnpromotedVersion(_ allocation: AllocationView) -> Bool {
     guard job.deployment?.unpromotedGroups.contains(allocation.group) == true,
-      let stop = history.allocation(allocation.id)?.stoppedAt, stop <= view.time
+      let placed = history.allocation(allocation.id)?.placedBy
     else { return false }
 
-    return history.views(from: stop, to: stop).contains {
+    return history.views(from: placed, to: view.time).contains {
       $0.job(job.id).map { $0.count(of: allocation.group) <= allocation.index } ?? false
     }
   }
