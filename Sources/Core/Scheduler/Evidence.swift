@@ -31,8 +31,11 @@ package struct Evidence {
     guard allocation.nextAllocation.isNone, allocation.desiredStatus == .run else { return false }
     if state.evaluation(allocation.followupEvalID)?.value.status == .pending { return true }
 
-    // No attempt goes on with a version that the job no longer keeps.
-    return allocation.clientStatus == .failed && job.versions.contains { allocation.runs($0.spec.value) }
+    guard allocation.clientStatus == .failed else { return false }
+
+    // No attempt goes on with a version that the job no longer keeps, unless a failed deployment still holds its instance to it.
+    return job.versions.contains { allocation.runs($0.spec.value) }
+      || state.currentDeployment(ofJob: job.key)?.status == .failed
   }
 
   /// Rule 3: data is not handed to an older version unasked, and only its last writer says which version has had it.
