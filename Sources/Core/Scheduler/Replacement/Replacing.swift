@@ -150,7 +150,8 @@ extension SchedulingRun {
 
     let nodes: [Node] = [standby.nodeID, replacement.old.value.nodeID].compactMap { state.node($0)?.value }
     let ownRules: GroupRequirement = .init(job: standby.job.value, group: standby.group ?? group)
-    return (GroupRequirement(job: job, group: group).distinctProperties + ownRules.distinctProperties).allSatisfy { rule in
+    return (GroupRequirement(job: job, group: group).distinctProperties + ownRules.distinctProperties).allSatisfy {
+      rule in
       Set(nodes.map(Operand(rule.text).value(on:))).count == nodes.count
     }
   }
