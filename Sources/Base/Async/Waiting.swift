@@ -1,3 +1,5 @@
+internal import Glibc
+
 /// Sleeps. False if the task was cancelled before the time was over.
 @discardableResult
 public func sleep(for duration: Duration) async -> Bool {
@@ -14,6 +16,22 @@ public func sleep(for duration: Duration) async -> Bool {
     left = duration - started.duration(to: .now)
   } while left > .zero
   return true
+}
+
+/// Whether the machine has one processor. Dispatch sizes the queues of Swift's pool by this number, not by the affinity.
+private let hasOneProcessor: Bool = sysconf(Int32(_SC_NPROCESSORS_CONF)) == 1
+
+/// Lets other tasks and due timers run. Call it in each round of a loop whose input may always be ready.
+///
+/// Swift's pool has one thread for each processor, so that many such loops would stop the whole agent, and its heartbeats.
+///
+/// With one processor `Task.yield()` is not enough. The queue of each priority is serial there, and keeps the only thread until
+/// it is empty. A task that yields is back in that queue at once, so timers, which wait outside it, never fire. A task that
+/// sleeps waits behind them.
+public func letOthersRun() async {
+  // The sleep of a cancelled task does not suspend it.
+  guard hasOneProcessor, !Task.isCancelled else { return await Task.yield() }
+  await sleep(for: .zero)
 }
 
 /// Polls until `condition` holds; for what cannot send a `Signal`. False if the time is over or the task was cancelled.

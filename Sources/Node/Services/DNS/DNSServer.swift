@@ -296,7 +296,7 @@ package final class DNSServer: Sendable {
       channel.send(response)
       guard await activity.wait(for: .seconds(timeoutSeconds), until: { channel.flush() }) else { return }
       // A client that always has the next query ready must not keep the thread.
-      await Task.yield()
+      await letOthersRun()
     }
   }
 

@@ -55,7 +55,7 @@ extension ExecSession {
     var kept: [UInt8] = []
     while case let bytes = await stream.read(), !bytes.isEmpty {
       kept += bytes.prefix(longestOutput - kept.count)
-      await Task.yield()
+      await letOthersRun()
     }
     return String(decoding: kept, as: UTF8.self)
   }

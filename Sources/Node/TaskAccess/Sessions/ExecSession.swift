@@ -168,10 +168,6 @@ public struct ExecSession: TaskSession {
     }
   }
 
-  /// Where both ends always have something ready, nothing in a session's loops waits. Swift's pool has one thread for each
-  /// core, and as many such sessions would keep the whole agent from running, its heartbeats too.
-  private static func letOthersRun() async { await Task.yield() }
-
   /// Hands on what comes from the other side, until it has gone.
   private static func feed(_ streams: SessionStreams, from channel: any ExecChannel) async {
     while let message = try? await channel.receive() {

@@ -46,7 +46,7 @@ public struct WebSocketTunnel: Sendable {
       do { try await webSocket.send(bytes.isEmpty ? .text("eof") : .binary(bytes)) } catch { return .sendingEnded }
       if bytes.isEmpty { return .sendingEnded }
       // A busy connection never suspends, and would keep a thread of the cooperative pool to itself.
-      await Task.yield()
+      await letOthersRun()
     }
   }
 
@@ -56,7 +56,7 @@ public struct WebSocketTunnel: Sendable {
       switch try? await webSocket.receive() {
       case .binary(let bytes)?:
         do { try await stream.write(bytes) } catch { return .deliveryFailed }
-        await Task.yield()
+        await letOthersRun()
       case .text("eof")?:
         hasEnded = true
         stream.finishWriting()

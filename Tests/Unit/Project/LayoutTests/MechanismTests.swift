@@ -16,6 +16,7 @@ import Testing
     ("Supervisor/Server/SupervisorServer.swift", "mount table", "it polls the file for changes and never reads it"),
     ("Supervisor/Server/Spares.swift", "mount table", "it compares the file's bytes with earlier ones, unparsed"),
     ("Supervisor/Server/ClientDisks.swift", "mount table", "it reads that of another process, and Proc parses it"),
+    ("Server/Core/NodeVisits.swift", "bare yield", "it works on the core's own thread, which is not of the pool"),
   ]
 
   @Test(arguments: Ban.all) func noSourceHasIt(_ ban: Ban) throws {
@@ -93,6 +94,10 @@ struct Ban: Sendable, CustomTestStringConvertible {
       pattern: #"try\? await Task(<[^>]*>)?\.sleep"#,
       copies: ["try? await Task.sleep(for: pause)", "while (try? await Task.sleep(until: next)) != nil {"],
       lookalikes: ["await sleep(for: pause)", "try await Task.sleep(for: pause)"]),
+    Ban(
+      name: "bare yield", advice: "use letOthersRun() of Async, after which timers fire with one processor too",
+      pattern: #"\bTask\.yield\("#, copies: ["await Task.yield()"],
+      lookalikes: ["await letOthersRun()", "continuation.yield(line)"]),
     Ban(
       name: "connect or listen of a C module", advice: dialAdvice,
       pattern: #"\b(serai_net_|serai_unix_|Glibc\.)(connect|listen)\("#,
