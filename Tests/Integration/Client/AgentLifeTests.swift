@@ -161,8 +161,10 @@ import Testing
       for (number, agent) in agents.enumerated() {
         try await agent.start()
         let supervisor = try await eventually("the supervisor is found") { agent.supervisor?.pid }
+        // Under systemd the group is a scope in serai.slice.
         let group = HostProcess.text("/proc/\(supervisor)/cgroup").split(separator: "\n")
-          .compactMap { $0.split(separator: "/").dropFirst().first.map(String.init) }.first { $0.hasPrefix("serai-") }
+          .map { $0.split(separator: "/").dropFirst().dropLast().joined(separator: "/") }
+          .first { $0.hasPrefix("serai-") || $0.hasPrefix("serai.slice/serai-") }
         groups.append(try #require(group))
         try await agent.submit("stays", shellJob("stays", script: "exec sleep \(marker)"))
         _ = try await agent.allocation(of: "stays", being: "running")
@@ -177,7 +179,8 @@ import Testing
       try await until("nothing runs") { copies() == 0 }
       for group in groups {
         let left = AgentCgroups(name: group)
-        try #require(left.places.isEmpty, "a development agent removes its control groups: \(left.places)")
+        // systemd removes a scope a moment after its last process has ended.
+        try await until("the agent's control groups are gone", orSay: { "\(left.places)" }) { left.places.isEmpty }
       }
     }
   }
