@@ -24,8 +24,7 @@ test-cgroups: packages-cgroups build-tests $(SMALL_KERNEL) ## exec, java and con
 
 # --- In `make test-long`: regular suites, in parts that each get a guest of their own
 
-V2_SUITES.exec := HelloJobTests LaunchTests TaskOptionsTests IsolationJobTests IsolationOptionsTests JavaJobTests \
-  IntegrationTests.ExecSessionTests
+V2_SUITES.exec := HelloJobTests LaunchTests TaskOptionsTests IsolationJobTests IsolationOptionsTests JavaJobTests ExecSessionTests
 V2_SUITES.containers := ContainerJobTests ContainerGateTests ContainerMountTests UserNamespaceJobTests GVisorTests
 V2_SUITES.limits := KernelLimitTests SoftLimitTests ResizeTests EphemeralDiskTests ProjectQuotaIsolationTests ProjectDiskIsolationTests
 V2_SUITES.networks := BridgeJobTests CNIJobTests HostPortJobTests ContainerNetworkTests NetworkPolicyTests TaskDNSTests
@@ -38,23 +37,23 @@ V2_NAMED_SUITES := $(foreach list,$(filter V2_SUITES.%,$(.VARIABLES)),$($(list))
 # The part `rest` is what this matches and no other part names.
 V2_FILTER ?= ^(IsolationTests|SupervisorTests|LinuxTests)[.]
 # These only compute, so a guest would add nothing but its slowness.
-V2_PURE_SUITES := IsolationTests.FilterCompactionTests
+V2_PURE_SUITES := IsolationTests.FilterCompactionTests SupervisorTests.WireTests
 V2_ALL_PARTS := $(sort $(patsubst V2_SUITES.%,%,$(filter V2_SUITES.%,$(.VARIABLES)))) rest
 V2_TARGETS := $(addprefix test-v2-,$(V2_ALL_PARTS))
 # Names of parts, or of suites.
 V2_PARTS ?= $(V2_ALL_PARTS)
 
 V2_BUNDLE ?= $(TEST_BUNDLE)
-PACKAGES.v2 := $(PACKAGES.integration) $(PACKAGES.cgroups) ibverbs-providers
+PACKAGES.v2 := $(PACKAGES.integration) $(PACKAGES.cgroups) ibverbs-providers postgresql
 # The optimised programs are much cheaper to emulate than the debug build.
 V2_PROGRAM_FOLDER = $(abspath $(or $(SERAI_PROGRAMS),$(RELEASE_FOLDER)))
 V2_PROGRAMS = $(addprefix $(V2_PROGRAM_FOLDER)/,$(PROGRAM_NAMES))
-V2_FILES = $(V2_BUNDLE) $(V2_PROGRAMS) $(BUILD)/registry Tests docs debian
+V2_FILES = $(V2_BUNDLE) $(V2_PROGRAMS) $(BUILD)/registry $(BUILD)/vault Tests docs debian
 v2_selection = $(if $(filter rest,$(1)),--only '$(V2_FILTER)' --skip '$(call any_of,$(V2_NAMED_SUITES) $(V2_PURE_SUITES))',\
   --only '$(call any_of,$(or $(V2_SUITES.$(1)),$(1)))')
 
 .PHONY: v2-setup test-v2-run $(V2_TARGETS)
-v2-setup: packages-v2 $(WHOLE_KERNEL) $(BUILD)/registry
+v2-setup: packages-v2 $(WHOLE_KERNEL) $(BUILD)/registry $(BUILD)/vault
 
 test-v2: build-tests $(if $(SERAI_PROGRAMS),,release) ## the tests of drivers, limits, networks, volumes, restarts and isolation in such guests, for each of V2_PARTS; as root
 	$(MAKE) test-v2-run
@@ -65,7 +64,7 @@ $(V2_TARGETS): test-v2-%:
 # Without building. The RDMA adapter is only in the guest's own network namespace, in which `--alone` runs a suite.
 # The other suites of a target share one process, because each start of the test bundle takes half a minute to emulate.
 test-v2-run: v2-setup
-	@export GUEST_PACKAGES='$(filter-out $(UI_PACKAGES) qemu-%,$(PACKAGES.v2))' GUEST_FILES='$(V2_FILES)'; failed=; \
+	@export GUEST_PACKAGES='$(filter-out $(UI_PACKAGES) qemu-%,$(PACKAGES.v2))' GUEST_FILES='$(V2_FILES)' GUEST_AUDIT=1; failed=; \
 	$(foreach part,$(V2_PARTS),$(IN_GUEST) $(WHOLE_KERNEL) '$(HOSTS_FOLDER)/v2-$(part).log' \
 	  env SERAI_PROGRAMS=$(V2_PROGRAM_FOLDER) Tests/Support/QemuGuest/suites.sh \
 	  $(V2_BUNDLE) $(call v2_selection,$(part)) --alone $(EXCLUSIVE_SUITES) SupervisorTests.LockedMemoryTests \

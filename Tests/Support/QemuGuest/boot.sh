@@ -3,7 +3,8 @@
 # as /test/guest.sh at each boot. Succeeds if that prints "GUEST PASSED". FILES/root is copied over the guest's root.
 # ROOT stays as it is, and the console goes to LOG too.
 # ACCEL, GUEST_CPU, GUEST_MEMORY (MiB), GUEST_SECONDS, GUEST_ARGUMENTS (the kernel's) and QEMU_OPTIONS change the machine.
-# GUEST_SECURITY=selinux or apparmor has that module enforce, and log its denials.
+# GUEST_SECURITY=selinux or apparmor has that module enforce, and log its denials. GUEST_AUDIT=1 keeps the kernel's audit
+# log without such a module.
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
 root=$1 kernel=$2 files=$3 cgroups=$4 log=$5
@@ -26,7 +27,8 @@ arguments+=" console=$console quiet panic=0 mitigations=off nokaslr cryptomgr.no
 arguments+=" systemd.mask=getty.target systemd.default_timeout_start_sec=600 ${GUEST_ARGUMENTS:-}"
 
 security=${GUEST_SECURITY:-}
-if [ -n "$security" ]; then arguments+=" security=$security enforcing=1"; else arguments+=" audit=0"; fi
+[ -z "$security" ] || arguments+=" security=$security enforcing=1"
+[ -n "$security${GUEST_AUDIT:-}" ] || arguments+=" audit=0"
 label() { [ "$security" != selinux ] || "$here/label.sh" "$root" "$@"; }
 
 modules=$kernel/modules${security:+-$security}.img
