@@ -1,3 +1,4 @@
+internal import Async
 public import Codec
 internal import Isolation
 internal import Linux
@@ -74,7 +75,52 @@ public struct ConnectDriver: SupervisedDriver {
     let task: TaskStart = try await task.withAccounts(deniedUsers: isolation.settings.deniedUsers)
     var sandbox: Sandbox = try isolation.sandbox(
       for: task, command: Command(Self.programInTask, arguments: [configurationPath]), config: config)
+    if task.isStrict {
+      sandbox.excludeCodeOfJob(with: task.directories)
+      try await Self.makeRoot(task.directories.proxyRoot)
+    }
+
     sandbox.mounts.append(.bind(program, at: Self.programInTask, readOnly: true))
     return try await tasks.start(task, sandbox: sandbox, notes: isolation.notes(of: task, config))
+  }
+
+  private static func makeRoot(_ path: String) async throws(DriverError) {
+    try await BlockingPool.mounts.run { () throws(DriverError) in
+      do throws(SystemError) {
+        try Files.makeDirectories(path, permissions: 0o700)
+        try FileDescriptor.open(path, [.readOnly, .directory, .noFollow]).setPermissions(0o755)
+      } catch {
+        throw DriverError(.system, "make the proxy's root: \(error)")
+      }
+    }
+  }
+}
+
+extension TaskDirectories {
+  /// The root of a strict proxy. No job can mount it or write to it.
+  fileprivate var proxyRoot: String { layers + "/%root" }
+}
+
+extension Sandbox {
+  /// Keeps the dynamic loader from giving the proxy a library of the job's. Call it before the proxy's program is mounted.
+  ///
+  /// A sandboxed namespace lets the proxy run on the host's kernel only because it is the node's own program. But a job
+  /// could name a library in `LD_PRELOAD`, or write one into the proxy's task directory from a container beside it. So the
+  /// proxy gets no environment and another root, and whatever the job can write is mounted without the right to execute.
+  /// This holds in every strict namespace, since one can become sandboxed while its proxies run.
+  mutating func excludeCodeOfJob(with directories: TaskDirectories) {
+    command.environment = []
+    root?.taskDirectory = directories.proxyRoot
+
+    var places = [(source: directories.local, target: "/local")]
+    if directories.secretsMount == nil { places.append((directories.secrets, "/secrets")) }
+    for place in places {
+      var mount = Mount.bind(place.source, at: place.target, hasTaskIDs: true)
+      // Other tasks can replace these directories with links.
+      mount.trustedPrefix = directories.allocation
+      mounts.insert(mount, at: 0)
+    }
+
+    for index in mounts.indices { mounts[index].attributes.insert(.noExecute) }
   }
 }

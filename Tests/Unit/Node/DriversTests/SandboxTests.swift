@@ -32,6 +32,19 @@ import Testing
     _ = try Plan(sandbox)
   }
 
+  @Test func aStrictProxyCanExecuteNothingThatItsJobWrites() throws {
+    var task = start(["command": "/bin/sh"])
+    task.volumes = [TaskVolume(source: "/volume", target: "/certificates", isReadOnly: true, propagation: .private)]
+    var sandbox = try ExecDriver(link: link).sandbox(for: task)
+
+    sandbox.excludeCodeOfJob(with: task.directories)
+    #expect(sandbox.command.environment.isEmpty)
+    #expect(sandbox.root?.taskDirectory == "/data/alloc/x/.layers/web/%root")
+    #expect(sandbox.mounts.map(\.target).sorted() == ["/alloc", "/alloc/logs", "/certificates", "/local", "/secrets"])
+    #expect(sandbox.mounts.allSatisfy { $0.attributes.contains(.noExecute) })
+    _ = try Plan(sandbox)
+  }
+
   @Test func execRefusesWhatItDoesNotEnforce() {
     let driver = ExecDriver(link: link)
     for config: JSONObject in [
