@@ -171,6 +171,70 @@ struct GVisorTests {
     }
   }
 
+  /// The job names a library in the proxy's environment, and in the loader's file in the proxy's task directory.
+  @Test func theProxyBesideASandboxedTaskLoadsNoLibraryOfTheJob() async throws {
+    try await Scratch.with { scratch in
+      let library = """
+        #include <stdio.h>
+        __attribute__((constructor)) static void announce(void) { fputs("code of the job\\n", stderr); }
+        """
+      try scratch.write("job.c", library)
+      let host = try await NetworkHost(scratch)
+      let image = try await BusyboxImage(scratch, layer: "cc -shared -fPIC -o job.so \(scratch.folder)/job.c")
+      let agent = try await start(host, image)
+      let namespace = try scratch.write("namespace.hcl", "name = \"default\"\nisolation = \"sandboxed\"")
+      try await agent.succeeds("namespace", "apply", namespace)
+
+      let script = """
+        set -e; cp /job.so /alloc/data; mkdir -p /proxy/etc; echo /alloc/data/job.so > /proxy/etc/ld.so.preload
+        echo written; exec sleep 3600
+        """
+      let service = """
+
+        service {
+          name = "web"
+          port = "80"
+          connect {
+            sidecar_service {}
+            sidecar_task {
+              env { LD_PRELOAD = "/alloc/data/job.so" }
+            }
+          }
+        }
+        """
+      let config = Self.runtime + "volumes = [\"../connect-proxy-web:/proxy\"]"
+      try await agent.submit(
+        "web", job(image, "web", script, type: "service", config: config, group: networkBlock() + service))
+      let web = try await agent.allocation(of: "web", being: "running")
+
+      func waitForProxy(starts: Int) async throws {
+        try await until("the proxy has started \(starts) times", orSay: { await agent.proxyLogs() }) {
+          (try? await agent.log(web, "connect-proxy-web", "stderr"))?.ranges(of: "proxy: listening").count == starts
+        }
+      }
+      try await waitForProxy(starts: 1)
+      try await until("the files are written") { (try? await agent.log(web, "web")) == "written\n" }
+
+      try await agent.succeeds("alloc", "restart", "-task", "connect-proxy-web", web.id)
+      try await waitForProxy(starts: 2)
+      let log = try await agent.log(web, "connect-proxy-web", "stderr")
+      #expect(!log.contains("code of the job") && !log.contains("job.so"), "\(log)")
+    }
+  }
+
+  @Test func aCopySaysThatTheImageNeedsTar() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      let image = try await BusyboxImage(scratch, layer: "rm bin/tar")
+      let agent = try await start(host, image)
+      try await agent.submit("bare", job(image, "bare", "exec sleep 3600", type: "service"))
+      let bare = try await agent.allocation(of: "bare", being: "running")
+
+      let copy = try await agent.serai("alloc", "cp", "\(bare.id):/etc/passwd", scratch.folder + "/passwd")
+      #expect(copy.code == 1 && copy.errors.contains("add them to its image"), "\(copy)")
+    }
+  }
+
   /// The installation has the layout of a current release, behind a link. Its runsc only executes the host's.
   @Test func runscFindsTheProgramsBesideIt() async throws {
     try await Scratch.with { scratch in

@@ -13,7 +13,7 @@ let allocCopy = Command(
     ends in "/." stands for the entries of that directory.
 
     The files are read and written by the task's user, as with `alloc exec`. The
-    task's image needs no program for that.
+    task's image needs no program for that, except tar and test under gVisor.
     """,
   flags: [.value("task", "name", "The task. Required if the allocation has several.")] + someAllocationFlags,
   completes: .files
@@ -154,8 +154,8 @@ private struct TaskCopy: Sendable {
     return try programs.contains { Self.isAbsence(try run([$0], in: silent)) } ? .node : .task
   }
 
-  /// Whether a status says that the command was not found, or could not be executed.
-  private static func isAbsence(_ status: Int32) -> Bool { status == 126 || status == 127 }
+  /// Whether a status says that the command was not found, or could not be executed. gVisor's is 128.
+  private static func isAbsence(_ status: Int32) -> Bool { (126...128).contains(status) }
 
   /// The directory that the copy goes into, and its name there.
   private func target(isFolder: Bool) throws(CommandFailure) -> (folder: String, name: EntryPath) {
@@ -177,7 +177,7 @@ private struct TaskCopy: Sendable {
   private func check(_ status: Int32, of program: String) throws(CommandFailure) {
     if Self.isAbsence(status) {
       throw CommandFailure(
-        "Task \"\(task)\" lacks tar or test, and its driver or its node's release cannot copy without them: "
+        "Task \"\(task)\" lacks tar or test, and its driver, gVisor or its node's release cannot copy without them: "
           + "add them to its image, or read files with `alloc fs`")
     }
     if status != 0 {
