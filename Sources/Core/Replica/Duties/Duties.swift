@@ -115,6 +115,7 @@ package struct Duties: Sendable {
       case .row, .service, .serviceRemoved, .evaluationRemoved, .schedulerConfiguration: break
       }
     }
+    for name in changes.deletedNamespaces { purged.note(deletedNamespace: name, state) }
     queue.note(changes, state, columns)
     dependencies.note(changes, state)
 
@@ -204,7 +205,7 @@ package struct Duties: Sendable {
   }
 
   private mutating func reap(_ state: StateReader, now: Timestamp) -> Action? {
-    if let reaping = purged.next() { return .propose(.reaping(reaping)) }
+    if let reaping = purged.next(state) { return .propose(.reaping(reaping)) }
     let tokens: Action? = garbage.expiredTokens(state, now: now).map { .propose(.aclChange($0)) }
     guard let reaping = garbage.next(state, now: now) else { return tokens }
     if let tokens { actions.append(tokens) }

@@ -36,6 +36,32 @@ import Testing
     #expect(capabilities.problems(of: job).isEmpty)
   }
 
+  @Test func aNewNamespaceOfTheSameNameFindsNoJobOfTheDeletedOne() async throws {
+    let server = try await TestServer()
+    let node = try await FakeNode(server, "one")
+    var namespace = Namespace()
+    namespace.name = "team"
+    _ = try await server.server.namespaces.upsertNamespace(namespace)
+
+    let (own, other) = (JobKey("team", "web"), JobKey("default", "web"))
+    for key in [own, other] {
+      try await server.run(makeJob(key.id) { $0.namespace = key.namespace })
+      try await node.runAll(server, healthy: true)
+      _ = try await server.server.jobs.deregister(key, purge: false)
+      try await server.settle()
+      try await node.runAll(server)
+      #expect(server.reader.job(key)?.status == .dead && server.reader.allocations(ofJob: key).count == 1)
+    }
+
+    _ = try await server.server.namespaces.deleteNamespace("team")
+    _ = try await server.server.namespaces.upsertNamespace(namespace)
+    try await server.settle()
+    #expect(server.reader.job(own) == nil && server.reader.allocations(ofJob: own).isEmpty)
+    #expect(server.reader.job(other) != nil && server.reader.allocations(ofJob: other).count == 1)
+    await node.close()
+    try await server.remove()
+  }
+
   @Test func whatIsAllowedIsTaken() async throws {
     let server = try await TestServer()
     var namespace = Namespace()
