@@ -45,8 +45,12 @@ public enum HostVolumePlacement {
       guard node.status == .ready, node.schedulingEligibility == .eligible || asked != nil else {
         return "not ready or not eligible"
       }
-      guard ["", NodeSelection.poolOfAllNodes, node.nodePool].contains(volume.nodePool) else {
-        return "not in node pool \"\(volume.nodePool)\""
+      // The volume's node may have changed its pool since. Its jobs have then either followed it or stayed in the old pool.
+      let presentPool = volume.move.flatMap { state.node($0.source)?.value.nodePool } ?? volume.nodePool
+      guard ["", NodeSelection.poolOfAllNodes, node.nodePool].contains(volume.nodePool) || node.nodePool == presentPool
+      else {
+        let names = Set([volume.nodePool, presentPool]).sorted().map { "\"\($0)\"" }
+        return "not in node pool \(names.joined(separator: " or "))"
       }
       guard pools.allows(node.nodePool) || pools.allows(NodeSelection.poolOfAllNodes) else {
         return "in a node pool that the namespace \"\(volume.namespace)\" does not allow"

@@ -118,7 +118,8 @@ public struct HostVolumeEndpoints: Subsystem {
       throw ServerError(.invalid, outcome.error)
     }
     (volume.hostPath, volume.capacityBytes) = (outcome.hostPath, outcome.capacityBytes)
-    (volume.nodePool, volume.state) = (stored.nodePool, DynamicHostVolume.ready)
+    if ["", "all"].contains(volume.nodePool) { volume.nodePool = stored.nodePool }
+    volume.state = DynamicHostVolume.ready
     _ = try await core.propose { [volume] state throws(ServerError) in
       guard try Self.hostVolume(id, volume.namespace, in: state).modifyIndex == stored.modifyIndex else {
         throw ServerError(
@@ -162,9 +163,14 @@ public struct HostVolumeEndpoints: Subsystem {
   private static func checked(_ specification: DynamicHostVolume, _ state: StateReader) throws(ServerError)
     -> DynamicHostVolume
   {
-    let old: DynamicHostVolume? =
+    var old: DynamicHostVolume? =
       specification.id.isNone ? nil : try hostVolume(specification.id, specification.namespace, in: state)
     if let old { try requireSettled(old) }
+
+    // A volume may follow its node into another pool.
+    let presentPool = old.flatMap { state.node($0.nodeID)?.value.nodePool }
+    if specification.nodePool == presentPool { old?.nodePool = specification.nodePool }
+
     var volume: DynamicHostVolume = specification
     volume.canonicalize(updating: old)
     try volume.settleCapacity(updating: old, isStrict: state.namespace(volume.namespace)?.value.isStrict == true)

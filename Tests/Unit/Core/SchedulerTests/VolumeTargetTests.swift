@@ -52,6 +52,16 @@ import Testing
     #expect(try site.begin(data, avoiding: [site.nodes[3 - node]]).target == site.nodes[node])
   }
 
+  @Test(arguments: ["default", "shop"]) func aVolumeWhoseNodeChangedItsPoolMovesInEither(pool: String) throws {
+    var volume = try #require(site.reader.hostVolumes[data]).value
+    volume.nodePool = "default"
+    try site.cluster.apply(.hostVolumeChange(HostVolumeChange(volume, entering: nil)))
+    for (node, name) in zip(site.nodes, ["shop", pool, "third"]) { try site.change(node: node) { $0.nodePool = name } }
+
+    #expect(refusal { try site.begin(data, to: 2) }.contains("not in node pool \"default\" or \"shop\""))
+    #expect(try site.begin(data).target == site.nodes[1])
+  }
+
   @Test func aJobThatCouldTakeATwinIsNotMoved() throws {
     try site.run("db", with: ["data"]) { $0.taskGroups[0].volumes["data"]?.sticky = false }
     try site.create("data", on: 1)
