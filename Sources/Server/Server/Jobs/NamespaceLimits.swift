@@ -131,7 +131,6 @@ extension ServerConfiguration {
   /// Refuses more work of a registered job that its namespace has ruled out since.
   func requireStillAllowed(_ job: Job, in state: StateReader) throws(ServerError) {
     guard let namespace = state.namespace(job.key.namespace)?.value,
-      namespace.isConfined || namespace.nodePoolConfiguration != nil || namespace.maxPriority > 0,
       let problem = (namespace.problems(of: job) + namespaceProblems(job, namespace)).first
     else { return }
     throw ServerError(.invalid, problem)
