@@ -48,6 +48,7 @@ public struct NamespaceEndpoints: Subsystem {
         }
         found += configuration.auditWarnings(job, namespace).prefix(1).map { "job \"\(key.id)\": \($0)" }
         found += namespace.problems(of: job).map { "\($0); it runs on until it is stopped" }
+        found += namespace.warnings(aboutNodesOf: stored, in: state)
       }
       for service in job.claimedNames(meshOnly: false).sorted()
       where state.isClosed(service, to: key.namespace)
@@ -60,7 +61,7 @@ public struct NamespaceEndpoints: Subsystem {
     return found
   }
 
-  /// Removes a namespace without jobs.
+  /// Removes a namespace whose jobs are all dead. The leader then purges those.
   public func deleteNamespace(_ name: String) async throws(ServerError) -> UInt64 {
     try await regions.requireUnusedElsewhere(DeletionQuery(namespace: name))
     return try await core.propose(.namespaceDeletion(NamespaceDeletion.with { $0.names = [name] })).index
@@ -95,6 +96,18 @@ extension Namespace {
     var found: [String] = modes.filter { !["host", "bridge", "none"].contains($0) && !$0.hasPrefix("cni/") }.map {
       "there is no network mode \"\($0)\": write host, bridge, none or cni/NAME"
     }
+
+    // A misspelt name in a list of what is forbidden forbids nothing.
+    for driver in capabilities?.disabledTaskDrivers ?? [] where DriverConfig.keys(of: driver) == nil {
+      if state.nodes.contains(where: { $0.value.value.drivers[driver] != nil }) { continue }
+      found.append("disabled_task_drivers: no node has a driver \"\(driver)\": check its spelling")
+    }
+    for pattern in nodePoolConfiguration?.denied ?? [] {
+      let glob = Glob(pattern)
+      if state.nodePools.contains(where: { glob.matches($0.key.text) }) { continue }
+      found.append("node_pool_config: no node pool matches the denied \"\(pattern)\": check its spelling")
+    }
+
     if allowsHostNetwork, (trafficLimits?.connections ?? 0) > 0 {
       found.append(
         "traffic_limits: connections does not limit jobs on the host's network: add \"host\" to disabled_network_modes")
@@ -113,6 +126,22 @@ extension Namespace {
       }
     }
     return found
+  }
+
+  /// Names a node that runs an allowed job in a forbidden pool. Services stay on a node that changes its pool.
+  fileprivate func warnings(aboutNodesOf job: StoredJob, in state: StateReader) -> [String] {
+    guard let pools = nodePoolConfiguration, !pools.allows("all"), pools.allows(job.spec.value.nodePool ?? "default")
+    else { return [] }
+
+    let nodes = state.allocations(ofJob: job.key).filter { !$0.value.isTerminal }.compactMap {
+      state.node($0.value.nodeID)?.value
+    }
+    guard let node = nodes.first(where: { !pools.allows($0.nodePool) }) else { return [] }
+
+    return [
+      "job \"\(job.key.id)\" still runs on node \"\(node.name)\", whose pool \"\(node.nodePool)\" the namespace does not "
+        + "allow: drain that node to move it"
+    ]
   }
 
   fileprivate var problem: String? {

@@ -76,6 +76,56 @@ import Testing
     }
   }
 
+  @Test func aJobWithADisabledDriverIsNotDispatched() async throws {
+    try await SecuredAPI.with { api in
+      let parameterized = #""Type": "batch", "ParameterizedJob": {"Payload": "optional"}"#
+      try await api.manage(.put, "/v1/jobs", job("j").replacing(#""Type": "service""#, with: parameterized))
+      #expect(try await refusal(api, "/v1/job/j/dispatch", "{}") == "")
+
+      try await api.manage(.put, "/v1/namespace/default", #"{"Capabilities": {"DisabledTaskDrivers": ["exec"]}}"#)
+      #expect(try await refusal(api, "/v1/job/j/dispatch", "{}").contains("does not allow the task drivers"))
+    }
+  }
+
+  @Test func workOnANodeThatHasMovedToADeniedPoolGetsAWarning() async throws {
+    try await SecuredAPI.with { api in
+      let denial = #"{"NodePoolConfiguration": {"Denied": ["shop"]}}"#
+      let before = try await api.manage(.put, "/v1/namespace/prod", denial).text
+      #expect(before.contains("no node pool matches") && !before.contains("still runs"), "\(before)")
+
+      var registration = NodeRegistration()
+      registration.node = api.node
+      registration.node.nodePool = "shop"
+      _ = try await api.test.server.core.propose(.nodeRegistration(registration))
+      let after = try await api.manage(.put, "/v1/namespace/prod", denial).text
+      #expect(after.contains("still runs on node") && !after.contains("no node pool matches"), "\(after)")
+    }
+  }
+
+  @Test func aVolumesFileMayNameTheNewPoolOfItsNode() async throws {
+    try await SecuredAPI.with { api in
+      var volume = DynamicHostVolume()
+      volume.canonicalize(updating: nil)
+      volume.id = Identifier(high: 1, low: 1)
+      volume.name = "data"
+      volume.namespace = "prod"
+      volume.pluginID = "other"
+      volume.nodeID = api.node.id
+      volume.nodePool = "earlier"
+      volume.state = DynamicHostVolume.ready
+      var change = HostVolumeChange()
+      change.volume = volume
+      _ = try await api.test.server.core.propose(.hostVolumeChange(change))
+
+      // No client is connected, so a request that passes the checks fails at the node.
+      for (pool, words) in [("earlier", "did not answer"), ("default", "did not answer"), ("third", "cannot leave")] {
+        let body = #"{"Volume": {"ID": "\#(volume.id)", "NodePool": "\#(pool)"}}"#
+        let answer = try await refusal(api, "/v1/volume/host/create?namespace=prod", body)
+        #expect(answer.contains(words), "\(pool): \(answer)")
+      }
+    }
+  }
+
   @Test func settingsThatMisleadGetAWarning() async throws {
     try await SecuredAPI.with { api in
       func warnings(_ settings: String, of name: String = "dev") async throws -> String {
@@ -86,6 +136,8 @@ import Testing
       }
       let modes = try await warnings(#""Capabilities": {"EnabledNetworkModes": ["brige", "cni/a"]}"#)
       #expect(modes.contains("brige") && !modes.contains("cni/a"))
+      let drivers = try await warnings(#""Capabilities": {"DisabledTaskDrivers": ["raw-exec", "qemu"]}"#)
+      #expect(drivers.contains("raw-exec") && !drivers.contains("qemu"))
       #expect(try await warnings(egress("nomad")).contains("can take this name"))
       _ = try await warnings(#""ServiceNames": ["nomad"]"#, of: "default")
       #expect(try await !warnings(egress("nomad")).contains("egress"))

@@ -90,7 +90,7 @@ let namespaceApply = Command(
 let namespaceDelete = Command(
   path: ["namespace", "delete"], arguments: "<namespace>", summary: "Delete an empty namespace",
   details: """
-    Its run records are deleted with it.
+    Its dead jobs are purged with it, and so are their logs and run records.
     """, completes: .namespaces
 ) { invocation in
   let name = try invocation.onlyArgument()
@@ -138,6 +138,9 @@ extension Namespace {
     let pools: NamespaceNodePoolConfiguration? = nodePoolConfiguration
     let all: [(String, [String]?)] = [
       ("Quota", [quota]), ("Isolation", [isolation]), ("Service Names", serviceNames),
+      ("Enabled Drivers", capabilities?.enabledTaskDrivers), ("Disabled Drivers", capabilities?.disabledTaskDrivers),
+      ("Enabled Network Modes", capabilities?.enabledNetworkModes),
+      ("Disabled Network Modes", capabilities?.disabledNetworkModes),
       ("Default Node Pool", pools.map { [$0.defaultPool] }),
       ("Allowed Node Pools", pools?.allowed.map { $0.isEmpty ? ["<none>"] : $0 }), ("Denied Node Pools", pools?.denied),
       ("Network Policy", networkPolicy.map { [$0.default] }), ("Egress", networkPolicy?.egress),
