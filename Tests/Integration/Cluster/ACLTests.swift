@@ -125,7 +125,8 @@ private struct Shell {
       for server in group.servers { _ = try scratch.write("\(server.label)/server/acl-bootstrap-reset", "\(index)\n") }
       let second = try await shells[2].token(from: "acl bootstrap")
       #expect(try await second.shell.succeeds("acl token list").contains(root.accessor))
-      #expect(try await "\(shells[1].run("acl bootstrap"))".contains("Invalid bootstrap reset index"))
+      let third = try await shells[1].run("acl bootstrap")
+      #expect(third.code == 1 && third.errors.contains("reset index: "), "\(third)")
       for server in group.servers {
         #expect(![root.secret, writer.secret, second.secret, "SECURITY"].contains { server.logText.contains($0) })
       }

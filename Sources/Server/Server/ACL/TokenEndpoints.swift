@@ -1,3 +1,4 @@
+internal import Async
 public import Codec
 internal import Linux
 internal import Log
@@ -17,10 +18,16 @@ extension ACLEndpoints {
     token = issued(token)
     if !secret.isNone { token.secretID = secret }
     token.hash = Self.checksum(ofToken: token)
+
+    let reset = BootstrapReset(path: configuration.acl.bootstrapResetPath, logger: logger)
+    let resetIndex: UInt64 = await BlockingPool.shared.run { reset.index(at: Clock.realtimeNanoseconds) }
+
     var change = ACLChange()
     change.token = token
-    change.bootstrapReset = bootstrapResetIndex()
+    change.bootstrapReset = resetIndex
     let applied = try await core.propose(.aclChange(change))
+    if resetIndex != 0 { await BlockingPool.shared.run { reset.remove() } }
+
     logger.info("ACLs were bootstrapped", ["accessor": "\(token.accessorID)"])
     return applied.changes.aclToken ?? token
   }
@@ -188,12 +195,5 @@ extension ACLEndpoints {
     var stub = ACLTokenListStub(token)
     (stub.hash, stub.createIndex, stub.modifyIndex) = (Blob(), 0, 0)
     return checksum(of: stub)
-  }
-
-  /// The index in the reset file; 0 if there is no such file or no number in it.
-  private func bootstrapResetIndex() -> UInt64 {
-    let path: String = configuration.acl.bootstrapResetPath
-    guard !path.isEmpty, let bytes = try? Files.read(path, limit: 1024) else { return 0 }
-    return UInt64(String(decoding: bytes, as: UTF8.self).filter { !$0.isWhitespace }) ?? 0
   }
 }
