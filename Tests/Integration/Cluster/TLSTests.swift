@@ -136,6 +136,22 @@ import Testing
     }
   }
 
+  @Test(.enabled(if: isRoot, needsRoot)) func theCommandLinesCertificateRegistersNoNode() async throws {
+    try await Scratch.with { scratch in
+      let certificates = try await Certificates(scratch)
+      let server = try Agent(scratch, .server, label: "server", settings: certificates.block("server", http: false))
+      try await server.start()
+      let client = try Agent(
+        scratch, .client(server: server.rpcPort), label: "client", settings: certificates.block("cli", http: false))
+      try client.launch()
+
+      try await until("the client is told", orSay: { client.logText }) {
+        client.logText.contains("cli.global.nomad cannot register a node")
+      }
+      #expect(try await server.get("/v1/nodes").arrayValue?.isEmpty == true)
+    }
+  }
+
   @Test func certificatesAreReadAgainOnSIGHUPAndBadOnesLeaveTheOldOnesInPlace() async throws {
     try await Scratch.with { scratch in
       let certificates = try await Certificates(scratch)

@@ -1,4 +1,5 @@
 internal import Codec
+internal import Log
 internal import Model
 internal import Raft
 internal import Replica
@@ -15,12 +16,32 @@ struct NodeRPC: Subsystem {
 
   func answerRegistration(_ request: RPCRequest, isForwarded: Bool) async throws -> [UInt8] {
     let registration: NodeRegisterRequest = try request.decoded()
-    if !isForwarded { try await clients.refuseCopy(registration) }
+    if !isForwarded {
+      try refuseCommandLineCertificate(of: request.connection, registering: registration.node)
+      try await clients.refuseCopy(registration)
+    }
     let bytes = try await asLeader(request, isForwarded: isForwarded) {
       Binary.encode(try await registerNode(registration))
     }
     let connection = isForwarded ? nil : request.connection
     return try await answered(bytes, registration.node.id, connection, process: registration.process)
+  }
+
+  /// The CLI's certificate is in the hands of people, browsers and scrapers. A node made with it would get allocations with
+  /// their secrets, without any token.
+  private func refuseCommandLineCertificate(of connection: RPCConnection, registering node: Node) throws(RPCError) {
+    // A node that is known proves itself by its secret.
+    guard configuration.serverCertificateName != nil, reader.node(node.id) == nil else { return }
+
+    let names: [String] = connection.certificateNames.filter { $0.hasSuffix(".nomad") }
+    let isForAgent: Bool = names.contains { $0.hasPrefix("client.") || $0.hasPrefix("server.") }
+    guard !isForAgent, let name = names.first(where: { $0.hasPrefix("cli.") }) else { return }
+
+    logger.warn(
+      "refused a node that has a certificate for the CLI", ["node_name": node.name, "peer": connection.remoteAddress])
+    throw RPCError(
+      .certificate,
+      "a certificate for \(name) cannot register a node: make one with `serai tls cert create -client`")
   }
 
   func answerHeartbeat(_ request: RPCRequest, isForwarded: Bool) async throws -> [UInt8] {
