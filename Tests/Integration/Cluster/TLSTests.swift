@@ -191,6 +191,29 @@ import Testing
     }
   }
 
+  @Test func twoAuthoritiesAreTrustedTogetherAndHaveTheirOwnNames() async throws {
+    try await Scratch.with { scratch in
+      let old = try await Certificates(scratch, "old")
+      let new = try await Certificates(scratch, "new")
+      var subjects: Set<String> = []
+      for path in [old.authority, new.authority] {
+        subjects.insert(try await run(scratch, [:], "tls", "ca", "info", "-t", "{{.Subject}}", path).output)
+      }
+      #expect(subjects.count == 2, "\(subjects)")
+
+      let bundle = try Files.read(old.authority) + Files.read(new.authority)
+      for path in [old.authority, new.authority] { try Files.replace(path, with: bundle) }
+      let server = try Agent(
+        scratch, .server, label: "server", settings: old.block("server", "verify_https_client = true"))
+      try server.launch()
+
+      for caller in [old, new] {
+        let environment = caller.environment(server)
+        try await eventuallySucceeds(scratch, environment, "server", "members", containing: "server.global")
+      }
+    }
+  }
+
   @Test func commandsMakeCertificatesThatOpenSSLAccepts() async throws {
     try await Scratch.with { scratch in
       let certificates = try await Certificates(scratch)
@@ -206,7 +229,7 @@ import Testing
       let verified = try await scratch.run(
         "/usr/bin/openssl",
         [
-          "verify", "-purpose", "sslserver", "-verify_hostname", "server.global.nomad", "-CAfile",
+          "verify", "-x509_strict", "-purpose", "sslserver", "-verify_hostname", "server.global.nomad", "-CAfile",
           certificates.authority,
           "\(certificates.folder)/global-server-nomad.pem",
         ])

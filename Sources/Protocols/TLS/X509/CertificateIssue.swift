@@ -60,10 +60,20 @@ public struct CertificateAndKey: Sendable {
     let certificate = try unsigned(subject, key)
     try check(gnutls_x509_crt_set_basic_constraints(certificate.pointer, 1, -1), "make a CA")
     try check(gnutls_x509_crt_set_key_usage(certificate.pointer, SERAI_GNUTLS_CA_USAGE), "make a CA")
+    try identifyKey(of: certificate)
     if !subject.permittedDomains.isEmpty { try permit(subject.permittedDomains, by: certificate) }
     try check(
       gnutls_x509_crt_sign2(certificate.pointer, certificate.pointer, key.pointer, GNUTLS_DIG_SHA256, 0), "sign a CA")
     return CertificateAndKey(certificate: try pem(certificate), key: try key.pem())
+  }
+
+  /// Gives a CA the key identifier that its certificates repeat (RFC 5280 §4.2.1.2). Verifiers tell two CAs of one name apart
+  /// by it, and strict ones, such as Python 3.13, refuse a chain without it.
+  static func identifyKey(of authority: borrowing Certificate) throws(TLSError) {
+    var identifier = [UInt8](repeating: 0, count: 64)
+    var size = identifier.count
+    try check(gnutls_x509_crt_get_key_id(authority.pointer, 0, &identifier, &size), "make a CA")
+    try check(gnutls_x509_crt_set_subject_key_id(authority.pointer, identifier, size), "make a CA")
   }
 
   private static func permit(_ domains: [String], by authority: borrowing Certificate) throws(TLSError) {
@@ -86,8 +96,6 @@ public struct CertificateAndKey: Sendable {
   public func issue(
     _ subject: CertificateSubject, isServer: Bool, isClient: Bool
   ) throws(TLSError) -> CertificateAndKey {
-    let issuer = try Certificate(pem: certificate)
-    let issuerKey = try PrivateKey.read(pem: key)
     let key = try PrivateKey.generated()
     let made = try Self.unsigned(subject, key)
     try check(gnutls_x509_crt_set_basic_constraints(made.pointer, 0, -1), "make a certificate")
@@ -95,9 +103,7 @@ public struct CertificateAndKey: Sendable {
     for (on, purpose) in [(isServer, "1.3.6.1.5.5.7.3.1"), (isClient, "1.3.6.1.5.5.7.3.2")] where on {
       try check(gnutls_x509_crt_set_key_purpose_oid(made.pointer, purpose, 0), "make a certificate")
     }
-    try check(
-      gnutls_x509_crt_sign2(made.pointer, issuer.pointer, issuerKey.pointer, GNUTLS_DIG_SHA256, 0),
-      "sign a certificate", advice: "the CA's certificate and key must belong together")
+    try sign(made)
     return CertificateAndKey(certificate: try Self.pem(made), key: try key.pem())
   }
 

@@ -52,12 +52,7 @@ extension CertificateAndKey {
     for purpose in [GNUTLS_KP_TLS_WWW_SERVER, GNUTLS_KP_TLS_WWW_CLIENT] {
       try check(gnutls_x509_crt_set_key_purpose_oid(made.pointer, purpose, 0), operation)
     }
-    var identifier = [UInt8](repeating: 0, count: 64)
-    var size = identifier.count
-    if isAuthority {
-      try check(gnutls_x509_crt_get_key_id(made.pointer, 0, &identifier, &size), operation)
-      try check(gnutls_x509_crt_set_subject_key_id(made.pointer, identifier, size), operation)
-    }
+    if isAuthority { try identifyKey(of: made) }
     if let issuer {
       try issuer.sign(made)
     } else {

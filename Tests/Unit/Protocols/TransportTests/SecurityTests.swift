@@ -142,6 +142,22 @@ import Testing
     for endpoint in [server, outsider, impostor, client, loose] { await endpoint.close() }
   }
 
+  @Test(arguments: [0, 1]) func twoTrustedAuthoritiesMayHaveOneName(signer: Int) async throws {
+    let authorities = [try Cluster().authority, try Cluster().authority]
+    var subject = CertificateSubject(commonName: "server.global.nomad", days: 2, now: time(nil))
+    subject.dnsNames = ["server.global.nomad"]
+    let made = try authorities[signer].issue(subject, isServer: true, isClient: true)
+    let credentials = try TLSCredentials(
+      authority: authorities.flatMap(\.certificate), certificate: made.certificate, key: made.key)
+
+    let server = try endpoint("s", .server, RPCSecurity(credentials: credentials))
+    let client = try endpoint("c", .client, RPCSecurity(credentials: credentials))
+    let port = try server.listen(address: "127.0.0.1", port: 0)
+    let connection = try await client.connect(to: "127.0.0.1:\(port)")
+    #expect(try await connection.call(method: "m", body: [1, 2], timeout: .seconds(30)) == [2, 1])
+    for endpoint in [server, client] { await endpoint.close() }
+  }
+
   @Test func newCredentialsCountForNewConnections() async throws {
     let (old, new) = (try Cluster(), try Cluster())
     let server = try endpoint("s", .server, old.security("server.global.nomad"))

@@ -34,10 +34,16 @@ struct ClusterAuthority {
     try self.init(CertificateAndKey(certificate: owner.pem, key: files.key), object: object)
   }
 
-  /// A new one. Its name is its own: a peer chooses its certificate by the names of the CAs that are trusted.
-  init(region: String, days: Int, now: Int) throws {
+  /// A common name that no other CA has. While a CA is replaced, the old and the new one are both trusted. Peers choose
+  /// between them by name, and so does GnuTLS if one has no key identifier, as those of release 0.4.
+  static func uniqueName() throws -> String {
     let mark: String = String(try Randomness.bytes(4).reduce(UInt64(1)) { $0 << 8 | UInt64($1) }, radix: 16)
-    var subject = CertificateSubject(commonName: "Nomad Agent CA \(mark.dropFirst())", days: days, now: now)
+    return "Nomad Agent CA \(mark.dropFirst())"
+  }
+
+  /// A new one.
+  init(region: String, days: Int, now: Int) throws {
+    var subject = CertificateSubject(commonName: try Self.uniqueName(), days: days, now: now)
     // A unit's name has 64 characters at most (RFC 5280 appendix A).
     if region.count <= 64 - Self.regionPrefix.count { subject.organizationalUnit = Self.regionPrefix + region }
     try self.init(CertificateAndKey.authority(subject))

@@ -11,7 +11,7 @@ let tlsCACreate = Command(
     certificates.
     """,
   flags: [
-    .value("common-name", "name", "The CA's common name. Default: Nomad Agent CA."),
+    .value("common-name", "name", "The CA's common name. Default: Nomad Agent CA and a random suffix."),
     .value("organization", "name", "The organization."),
     .value("country", "code", "The two-letter country code."),
     .value("province", "name", "The province."),
@@ -28,9 +28,8 @@ let tlsCACreate = Command(
   let domain = invocation.parsed.value("domain") ?? "nomad"
   let (certificatePath, keyPath) = ("\(domain)-agent-ca.pem", "\(domain)-agent-ca-key.pem")
   try refuseExisting([certificatePath, keyPath])
-  var subject = CertificateSubject(
-    commonName: invocation.parsed.value("common-name") ?? "Nomad Agent CA", days: try validityDays(invocation, 1825),
-    now: invocation.seconds)
+  let name: String = try invocation.parsed.value("common-name") ?? ClusterAuthority.uniqueName()
+  var subject = CertificateSubject(commonName: name, days: try validityDays(invocation, 1825), now: invocation.seconds)
   subject.organization = invocation.parsed.value("organization") ?? ""
   subject.country = invocation.parsed.value("country") ?? ""
   subject.province = invocation.parsed.value("province") ?? ""
