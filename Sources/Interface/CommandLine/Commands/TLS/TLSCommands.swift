@@ -99,6 +99,12 @@ let tlsCertCreate = Command(
   }
 
   let made = try authority.pair.issue(subject, isServer: kind != "cli", isClient: true)
+  // GnuTLS signs whatever it is given.
+  guard try CertificateSummary.all(in: made.certificate)[0].isSigned(by: authority.summary) else {
+    throw CommandFailure(
+      "nobody could verify a certificate from \(authorityPath) for \(subject.dnsNames.joined(separator: ", ")): name "
+        + "a CA with -ca, and only names that its name constraints allow")
+  }
   try write(made, certificatePath, keyPath, invocation, "\(kind.capitalizedASCII) certificate")
 
   let expiry: CertificateExpiry = authority.summary.expiry
