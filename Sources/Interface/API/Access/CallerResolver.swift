@@ -16,6 +16,16 @@ final class CallerResolver: Sendable {
     /// What `resolve` can wait from.
     let index: UInt64
     let received: ContinuousClock.Instant
+
+    /// How long before the servers were lost an answer may have come. It exceeds the longest blocking query, so that callers
+    /// who wait for news go on in an outage.
+    static let longestUnconfirmed: Duration = .seconds(15 * 60)
+
+    /// Whether the answer may stand in for servers that were last heard at `lastContact`. Nobody reports the deletion of a token
+    /// that is not followed any more, so every outage would otherwise revive tokens that were deleted months ago.
+    func isUsable(serversLostAt lastContact: ContinuousClock.Instant) -> Bool {
+      lastContact - received <= Self.longestUnconfirmed
+    }
   }
 
   private struct State {
@@ -33,7 +43,7 @@ final class CallerResolver: Sendable {
   /// - Parameter lifetime: how long a bearer is followed before it is asked about anew.
   init(lifetime: Nanoseconds) { self.lifetime = .nanoseconds(lifetime.count) }
 
-  /// The caller behind a bearer. While no server answers, the last answer holds until the token expires.
+  /// The caller behind a bearer. While no server answers, a recent answer holds until the token expires.
   /// - Parameter isFresh: asks a server even if an answer is kept.
   func caller(withBearer bearer: String, isFresh: Bool, _ client: Client) async throws(APIError) -> Caller {
     let key: BearerKey = BearerKey(bearer)
@@ -47,6 +57,14 @@ final class CallerResolver: Sendable {
       return answer.caller
     } catch {
       guard error.status == .serviceUnavailable, let known else { throw error }
+
+      // This client knows by itself that an identity of its own tasks has not ended.
+      if let id = known.caller.workload?.allocationID, await client.allocation(id)?.clientStatus.isTerminal == false {
+        return try Self.unexpired(known.caller)
+      }
+
+      let silence: Duration = .nanoseconds(await client.lastHeartbeat?.age.count ?? 0)
+      guard known.isUsable(serversLostAt: .now - silence) else { throw error }
       return try Self.unexpired(known.caller)
     }
   }
