@@ -11,7 +11,7 @@ let tlsCACreate = Command(
     certificates.
     """,
   flags: [
-    .value("common-name", "name", "The CA's common name. Default: Nomad Agent CA."),
+    .value("common-name", "name", "The CA's common name. Default: Nomad Agent CA and a random suffix."),
     .value("organization", "name", "The organization."),
     .value("country", "code", "The two-letter country code."),
     .value("province", "name", "The province."),
@@ -28,9 +28,8 @@ let tlsCACreate = Command(
   let domain = invocation.parsed.value("domain") ?? "nomad"
   let (certificatePath, keyPath) = ("\(domain)-agent-ca.pem", "\(domain)-agent-ca-key.pem")
   try refuseExisting([certificatePath, keyPath])
-  var subject = CertificateSubject(
-    commonName: invocation.parsed.value("common-name") ?? "Nomad Agent CA", days: try validityDays(invocation, 1825),
-    now: invocation.seconds)
+  let name: String = try invocation.parsed.value("common-name") ?? ClusterAuthority.uniqueName()
+  var subject = CertificateSubject(commonName: name, days: try validityDays(invocation, 1825), now: invocation.seconds)
   subject.organization = invocation.parsed.value("organization") ?? ""
   subject.country = invocation.parsed.value("country") ?? ""
   subject.province = invocation.parsed.value("province") ?? ""
@@ -100,6 +99,12 @@ let tlsCertCreate = Command(
   }
 
   let made = try authority.pair.issue(subject, isServer: kind != "cli", isClient: true)
+  // GnuTLS signs whatever it is given.
+  guard try CertificateSummary.all(in: made.certificate)[0].isSigned(by: authority.summary) else {
+    throw CommandFailure(
+      "nobody could verify a certificate from \(authorityPath) for \(subject.dnsNames.joined(separator: ", ")): name "
+        + "a CA with -ca, and only names that its name constraints allow")
+  }
   try write(made, certificatePath, keyPath, invocation, "\(kind.capitalizedASCII) certificate")
 
   let expiry: CertificateExpiry = authority.summary.expiry
