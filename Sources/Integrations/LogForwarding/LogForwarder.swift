@@ -32,7 +32,8 @@ public final class LogForwarder: Sendable {
   /// Forwards an allocation's logs from now on. Does not block.
   /// - Parameter isRestored: an earlier agent ran it.
   public func add(_ source: LogSource, isRestored: Bool) {
-    let files = SourceFiles(source, below: root, sinks: sinks.map(\.configuration.name), isRestored: isRestored)
+    let limits = Dictionary(sinks.map { ($0.configuration.name, $0.configuration.maxBacklogBytes) }) { max($0, $1) }
+    let files = SourceFiles(source, below: root, backlogLimits: limits, isRestored: isRestored)
     let isNew: Bool = sources.withLock { sources in
       guard sources[source.allocation] == nil else { return false }
       sources[source.allocation] = files

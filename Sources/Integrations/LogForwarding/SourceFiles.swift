@@ -1,4 +1,5 @@
 internal import Codec
+internal import Glibc
 internal import Linux
 internal import Locks
 
@@ -6,7 +7,7 @@ internal import Locks
 ///
 ///     <state>/<sink>.cursors     how far each sink has got
 ///     <state>/source             the `LogSource`, once the allocation is deleted
-///     <state>/logs/              from then on, hard links to the log files that a sink still needs
+///     <state>/logs/              from then on, the log files that a sink still needs: hard links, or copies from an enforced disk
 final class SourceFiles: Sendable {
   private struct State {
     var releasedAt: Int64
@@ -14,16 +15,21 @@ final class SourceFiles: Sendable {
     var readers: Set<String>
   }
 
+  private static let copyChunkBytes: Int = 1 << 20
+
   let source: LogSource
   /// An earlier agent ran the allocation.
   let isRestored: Bool
   private let path: String
+  /// The `max_backlog` of each sink.
+  private let backlogLimits: [String: Int64]
   private let state: Mutex<State>
 
-  init(_ source: LogSource, below root: String, sinks: [String], isRestored: Bool) {
+  init(_ source: LogSource, below root: String, backlogLimits: [String: Int64], isRestored: Bool) {
     (self.source, self.isRestored) = (source, isRestored)
     path = "\(root)/\(source.allocation)"
-    state = Mutex(State(releasedAt: source.releasedAt, readers: Set(sinks)))
+    self.backlogLimits = backlogLimits
+    state = Mutex(State(releasedAt: source.releasedAt, readers: Set(backlogLimits.keys)))
   }
 
   /// The deleted allocation that an earlier agent left in a state directory.
@@ -76,19 +82,81 @@ final class SourceFiles: Sendable {
       released.releasedAt = max(Clock.realtimeNanoseconds, 1)
       state.releasedAt = released.releasedAt
       guard let folder = try openFolder(isReleased: false) else { return }
-      try Files.removeTree(path + "/logs")
-      try Files.makeDirectories(path + "/logs", permissions: 0o700)
-      let kept = try FileDescriptor.open(path + "/logs", [.readOnly, .directory])
-      let stored: [[Cursor]?] = state.readers.map { cursors(of: $0) }
-      for (index, stream) in source.streams.enumerated() {
-        let first: Int64 = stored.map { $0?[index].file ?? 0 }.min() ?? 0
-        for file in try StreamReader.list(stream, in: folder.descriptor) where file.number >= first {
-          let name: String = stream.prefix + String(file.number)
-          try kept.link(try folder.descriptor.open(beneath: name, [.readOnly, .nonBlocking]), as: name)
+
+      // All files are kept or none. Only a missing directory makes the sinks count their unsent output as dropped.
+      do throws(SystemError) {
+        guard try keepFiles(in: folder.descriptor, for: state.readers) else {
+          return try Files.removeTree(path + "/logs")
         }
+      } catch {
+        // The first error is the one to report, and the next agent removes what is left.
+        try? Files.removeTree(path + "/logs")
+        throw error
       }
       try Files.replace(path + "/source", with: Binary.encode(released))
     }
+  }
+
+  /// Links the unfinished files into the state directory, or copies them if they are on another file system or quota project.
+  /// - Returns: false if they would have to be copied, and no sink would send any of them.
+  private func keepFiles(in folder: borrowing FileDescriptor, for sinks: Set<String>) throws(SystemError) -> Bool {
+    try Files.removeTree(path + "/logs")
+    try Files.makeDirectories(path + "/logs", permissions: 0o700)
+    let kept = try FileDescriptor.open(path + "/logs", [.readOnly, .directory])
+
+    var names: Set<String> = []
+    var isWorthCopying = false
+    for sink in sinks {
+      let unsent = try unsentOutput(of: sink, in: folder)
+      names.formUnion(unsent.names)
+      if unsent.bytes > 0, unsent.bytes <= backlogLimits[sink] ?? 0 { isWorthCopying = true }
+    }
+
+    for name in names {
+      let file = try folder.open(beneath: name, [.readOnly, .nonBlocking])
+      do throws(SystemError) {
+        try kept.link(file, as: name)
+      } catch {
+        guard error.errno == .crossDevice else { throw error }
+        guard isWorthCopying else { return false }
+        try Self.copy(file, into: kept, as: name)
+      }
+    }
+    return true
+  }
+
+  /// The files from a sink's stored cursors on, and how much of them it has not sent.
+  private func unsentOutput(of sink: String, in folder: borrowing FileDescriptor) throws(SystemError)
+    -> (names: [String], bytes: Int64)
+  {
+    let stored = cursors(of: sink)
+    var names: [String] = []
+    var bytes: Int64 = 0
+
+    for (index, stream) in source.streams.enumerated() {
+      let cursor = stored?[index] ?? Cursor()
+      for file in try StreamReader.list(stream, in: folder) where file.number >= cursor.file {
+        names.append(stream.prefix + String(file.number))
+        bytes += file.number == cursor.file ? max(file.size - cursor.offset, 0) : file.size
+      }
+    }
+    return (names, bytes)
+  }
+
+  /// The copy has the owner of its directory, by which `LogFiles` recognizes it as a log.
+  private static func copy(_ file: borrowing FileDescriptor, into folder: borrowing FileDescriptor, as name: String)
+    throws(SystemError)
+  {
+    let status = try file.status()
+    let target = try folder.open(beneath: name, [.writeOnly, .create, .exclusive])
+    for offset in stride(from: 0, to: Int64(clamping: status.size), by: copyChunkBytes) {
+      try target.writeAll(try file.read(upTo: copyChunkBytes, at: offset), at: offset)
+    }
+
+    // Lines get the time of their file. If it cannot be set, they only seem later than they were.
+    let (seconds, nanoseconds) = status.modifiedNanoseconds.quotientAndRemainder(dividingBy: 1_000_000_000)
+    let modified = timespec(tv_sec: Int(seconds), tv_nsec: Int(nanoseconds))
+    futimens(target.number, [modified, modified])
   }
 
   /// A sink needs nothing more of a deleted allocation.

@@ -7,7 +7,7 @@ internal import Telemetry
 extension LogForwarder {
   /// Forwards the output of tasks to the `log_sink` blocks. Nil without any; what earlier ones left is removed then. Blocks.
   static func make(_ configuration: ClientConfiguration, log: Logger) -> LogForwarder? {
-    // Beside the allocations, because the backlog is made of hard links to their files.
+    // Beside the allocations, because the backlog is made of hard links to their files where possible.
     let directory: String = configuration.allocationDirectory + "/.log-sinks"
     if !configuration.logSinks.isEmpty {
       return LogForwarder(sinks: configuration.logSinks, directory: directory, log: log)

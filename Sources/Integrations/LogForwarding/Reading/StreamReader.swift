@@ -34,7 +34,16 @@ struct StreamReader {
     {
       files[0].size = Int64(clamping: status.size)
     } else {
-      files = try Self.list(name, in: folder).filter { $0.number >= cursor.file }
+      let all = try Self.list(name, in: folder)
+
+      // The supervisor continues in the newest file that it finds. So if the cursor's file was deleted, by an operator or by
+      // a crash of the host, new output gets lower numbers. Sending a file again is better than never seeing that output.
+      if let oldest = all.first, all.allSatisfy({ $0.number < cursor.file }) {
+        let position = LogFiles.position(of: fileName(oldest.number), in: folder) ?? 0
+        cursor = Cursor(file: oldest.number, offset: 0, position: position, time: cursor.time)
+      }
+
+      files = all.filter { $0.number >= cursor.file }
       if let oldest = files.first, oldest.number > cursor.file { skipped = skip(to: oldest.number, in: folder) }
     }
     // A crash of the host can take the end of a file with it.

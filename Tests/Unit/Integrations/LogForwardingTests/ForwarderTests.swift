@@ -16,11 +16,14 @@ private final class Bench: Sendable {
   }
 
   let folder: String
+  let state: String
   private let receiver = Receiver()
   private let server: HTTPServer
 
-  init() throws {
+  /// - Parameter hasOwnDisk: the log files are on another file system than the state, as with an enforced disk.
+  init(hasOwnDisk: Bool = false) throws {
     folder = try TemporaryFolder.makePath(permissions: 0o755)
+    state = hasOwnDisk ? try TemporaryFolder.makePath(in: "/dev/shm") : folder + "/state"
     server = try HTTPServer(configuration: .init(addresses: [.tcp(host: "127.0.0.1", port: 0)])) { [receiver] request in
       let streams = (try? JSON.decode(JSONValue.self, from: request.body))?["streams"]?.arrayValue ?? []
       let lines = streams.flatMap { $0["values"]?.arrayValue ?? [] }.compactMap { $0.arrayValue?.last?.stringValue }
@@ -49,7 +52,7 @@ private final class Bench: Sendable {
   {
     var sink = LogSinkConfiguration(name: "s", kind: .loki(url: "http://\(server.addresses[0])/", headers: [:]))
     sink.maxBacklogBytes = backlog
-    let forwarder = LogForwarder(sinks: [sink], directory: folder + "/state", log: .silent)
+    let forwarder = LogForwarder(sinks: [sink], directory: state, log: .silent)
     for id in allocations {
       var source = LogSource()
       (source.allocation, source.directory, source.tasks) = (id, "\(folder)/\(id)", ["t": 100])
@@ -129,6 +132,36 @@ extension LogForwarder {
     await (try bench.start(isRestored: true)).end()
     #expect(bench.lines.sorted() == ["held", "last of new"])
     #expect(try FileDescriptor.open(bench.folder + "/state", [.directory]).entries().map(\.name) == ["a"])
+  }
+
+  @Test(arguments: [true, false]) func theBacklogOfAnEnforcedDiskIsCopiedOrCounted(fits: Bool) async throws {
+    let bench = try Bench(hasOwnDisk: true)
+    let lines = (1...10_000).map { "line \($0)" }
+    let text = lines.map { $0 + "\n" }.joined()
+    bench.answer { _ in 503 }
+    try bench.append(text)
+    let forwarder = try bench.start(backlog: fits ? 1 << 20 : 20_000)
+    try await until(within: 120) { !forwarder.figures.isUp }
+
+    try bench.delete("a", forwarder)
+    bench.answer { _ in 204 }
+    try await until(within: 120) {
+      forwarder.figures.forwardedBytes + forwarder.figures.droppedBytes[.backlog, default: 0] == Int64(text.utf8.count)
+    }
+    await forwarder.end()
+    #expect((bench.lines == lines) == fits)
+  }
+
+  @Test func aStreamWhoseFilesWereDeletedIsFollowedFromItsNewStart() async throws {
+    let bench = try Bench()
+    try bench.append("old\n", to: 2)
+    await (try bench.start(isRestored: true)).end()
+
+    try Files.remove(bench.path(2))
+    try bench.append("new\n")
+    let forwarder = try bench.start(isRestored: true)
+    await forwarder.end()
+    #expect(bench.lines == ["old", "new"] && forwarder.figures.droppedBytes.isEmpty)
   }
 
   @Test func aBatchThatIsTooLargeIsSplitAndARefusedOneIsCounted() async throws {
