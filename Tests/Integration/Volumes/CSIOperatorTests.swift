@@ -81,9 +81,17 @@ import Testing
       // The nodes cannot unmount, so the claims of the ended allocations stay.
       try cluster.set("fail-NodeUnpublishVolume", "INTERNAL")
       for job in ["app", "other"] { try await server.stop(job) }
+      let node = try #require(try await cluster.claims("data").first?["NodeID"]?.stringValue)
+      try await server.succeeds("node", "drain", "-enable", "-ignore-system", "-detach", "-yes", node)
+      #expect(try await server.succeeds("volume", "detach", "data", "b").contains("nothing was detached"))
+      #expect(try await server.get("/v1/node/\(node)")["LastDrain"]?["Status"] == "draining", "it is still mounted")
+
       #expect(try await server.succeeds("volume", "detach", "data", "a").contains("is detached"))
       #expect(try await cluster.claims("data").isEmpty)
       #expect(!Files.exists("\(cluster.store)/ext-data.nodes/a"))
+      try await until("the drain is complete") {
+        try await server.get("/v1/node/\(node)")["LastDrain"]?["Status"] == "complete"
+      }
 
       #expect(try await server.serai("volume", "deregister", "copy").errors.contains("is in use"))
       try await server.succeeds("volume", "deregister", "-force", "copy")

@@ -10,7 +10,8 @@ internal import State
 /// ignored. At the deadline everything that is left goes at once, and batch allocations are not replaced. The drain is complete when the clients have reported that
 /// nothing runs any more, and its data has left (`DrainEnd`).
 ///
-/// CSI plugins go last, when the node's volumes are unmounted and detached, or `pluginGrace` after the deadline.
+/// CSI plugins go last, when the node's volumes are unmounted and detached, or `pluginGrace` after the deadline. A drain
+/// that leaves them running waits for the same.
 struct NodeDrains {
   private var draining: [Identifier: DrainStrategy] = [:]
   /// Something changed that may let a drain go on.
@@ -88,10 +89,14 @@ struct NodeDrains {
     var moving: [Identifier] = []
     for id in nodes {
       guard let strategy = draining[id] else { continue }
-      let left = state.allocations(onNode: id).map(\.value).filter { allocation in
-        !allocation.isClientTerminal && !(strategy.ignoreSystemJobs && allocation.isOfSystemJob)
-      }
+      let live = state.allocations(onNode: id).map(\.value).filter { !$0.isClientTerminal }
+      let left = live.filter { !(strategy.ignoreSystemJobs && $0.isOfSystemJob) }
+      let isReleasingVolumes = state.csiClaims(onNode: id).contains(where: state.hasEnded)
+      let isGraceOver = pluginDeadlines[id] == .some(nil)
       if left.isEmpty {
+        // The machine of a drained node may be switched off at once, with whatever a mounted volume has not written yet.
+        if isReleasingVolumes, !isGraceOver, live.contains(where: \.runsCSIPlugin) { continue }
+
         let end = DrainEnd(of: id, isPastDeadline: expired.contains(id), state)
         if end == .notYet { continue }
         return .nodeDrainUpdate(Self.ending(id, isComplete: end == .complete))
@@ -105,8 +110,8 @@ struct NodeDrains {
       if expired.contains(id) {
         moving += left.filter { !$0.isTerminal && $0.desiredTransition.prepare == true }.map(\.id)
       }
-      let isIdle: Bool = others.isEmpty && !state.csiClaims(onNode: id).contains(where: state.hasEnded)
-      if isIdle || pluginDeadlines[id] == .some(nil) {
+      let isIdle: Bool = others.isEmpty && !isReleasingVolumes
+      if isIdle || isGraceOver {
         moving += left.filter { $0.runsCSIPlugin && $0.canBeMoved }.map(\.id)
       }
     }
