@@ -24,6 +24,10 @@ public struct NodeEndpoints: Subsystem {
       var payload = NodeDrainUpdate()
       payload.node = id
       payload.meta = request.meta
+      // Why it was begun stays known beside why it was changed or ended. The autoscaler knows its own drains by that.
+      if node.drainStrategy != nil, let known = node.lastDrain?.meta {
+        payload.meta = known.merging(request.meta) { $1 }
+      }
       if let spec = request.drainSpec {
         var strategy = DrainStrategy()
         strategy.deadline = spec.deadline
@@ -33,10 +37,6 @@ public struct NodeEndpoints: Subsystem {
         payload.strategy = strategy
       } else {
         payload.markEligible = request.markEligible
-        // Why it was begun stays known beside why it was ended.
-        if node.drainStrategy != nil, let known = node.lastDrain?.meta {
-          payload.meta = known.merging(request.meta) { $1 }
-        }
         // What the node could run again, system jobs above all, is looked at now.
         if request.markEligible { payload.evaluations = systemEvaluations(for: id, state) }
       }

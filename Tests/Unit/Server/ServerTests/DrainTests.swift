@@ -194,6 +194,21 @@ import Transport
     try await server.remove()
   }
 
+  @Test func aChangedDrainKeepsItsMetadata() async throws {
+    let (server, full, empty) = try await started(makeJob("sum") { $0.type = .batch })
+    try await drain(server, full)
+
+    var longer = NodeUpdateDrainRequest()
+    longer.drainSpec = .with { $0.deadline = .hours(5) }
+    longer.meta = ["why": "let it finish"]
+    _ = try await server.server.nodes.drain(full.id, longer)
+    #expect(record(server, full)?.lastDrain?.meta == ["message": "new disk", "why": "let it finish"])
+
+    await full.close()
+    await empty.close()
+    try await server.remove()
+  }
+
   @Test func aDrainCanBeEnded() async throws {
     let (server, full, empty) = try await started(makeJob("sum") { $0.type = .batch })
     try await drain(server, full)
