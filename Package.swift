@@ -140,7 +140,7 @@ let modules: [Target] = [
   module("Core/Scheduler", ["Codec", "Model", "RegularExpression", "State"]),
   module("Core/PlanValidation", ["Codec", "Model", "State"]),
   module("Core/Explain", ["Codec", "Model", "Scheduler", "State"]),
-  module("Core/Autoscaler", ["Codec", "HCL", "HCLSchema", "Model", "Scheduler", "State"]),
+  module("Core/Autoscaler", ["Codec", "Explain", "HCL", "HCLSchema", "Model", "Scheduler", "State"]),
   module("Core/Notifier", ["Codec"]),
   module("Core/Replica", ["Codec", "Cron", "Explain", "Model", "PlanValidation", "Raft", "Scheduler", "State"]),
 

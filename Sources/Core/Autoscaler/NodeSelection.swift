@@ -1,4 +1,4 @@
-internal import Codec
+public import Codec
 internal import Model
 internal import Scheduler
 internal import State
@@ -15,6 +15,8 @@ public struct PoolStatus: Sendable, Equatable {
   public var protectedInstances: Set<String> = []
   /// The sizes that the provider allows.
   public var limits: ClosedRange<Int> = 0...Policy.largestCount
+  /// The candidates of a `RemovalTrial` whose services would have nowhere to go.
+  public var neededNodes: Set<Identifier> = []
 
   /// A pool without protected machines or limits of its own.
   public init(count: Int, instances: [String], busy: String? = nil) {
@@ -67,6 +69,26 @@ extension Pool {
       return ((servers.contains(node.name) ? 1 : 0, volumes.nodes.contains(node.id) ? 1 : 0, rank), removal)
     }
     return ranked.sorted { $0.rank < $1.rank }.prefix(count).map(\.removal)
+  }
+
+  /// How many of the provider's machines have a node that is ready. The others are starting or broken, and run nothing.
+  func workingMachines(_ status: PoolStatus, _ state: StateReader) -> Int {
+    let instances = Set(status.instances)
+    let ready = state.nodes.map(\.value.value).filter { $0.status == .ready }
+    return Set(ready.compactMap { $0.instance(among: instances) }).count
+  }
+
+  /// The nodes that a policy has drained, whose machines are gone and whose agents have stopped.
+  ///
+  /// A machine takes a while to shut down. If its node were purged meanwhile, the agent would register it again as a new and
+  /// eligible node, which would get work.
+  func terminatedNodes(of policy: String, _ status: PoolStatus, _ state: StateReader) -> [Identifier] {
+    let instances = Set(status.instances)
+    return filter.nodes(in: state).filter { node in
+      let isDrained = node.lastDrain?.status == .complete && node.lastDrain?.meta[PoolOperation.policyKey] == policy
+      let hasStopped = node.status == .down || node.status == .disconnected
+      return isDrained && hasStopped && node.instance(among: instances) == nil
+    }.map(\.id)
   }
 
   /// Lowest goes first; nil for a node that must stay.

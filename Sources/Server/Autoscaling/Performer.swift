@@ -13,7 +13,7 @@ struct Performer: Sendable {
   func perform(_ command: Command, for policy: String) async -> CommandResult {
     do {
       switch command {
-      case .describe(let pool): return .pool(try await provider(of: pool).describe(pool))
+      case .describe(let pool, let trial): return .pool(try await describe(pool, trial))
       case .query(let queries, let count): return .readings(await readings(queries, policy, count))
       case .scaleGroup(let job, let request):
         await server.catchUp(to: try await server.jobs.scale(job, request, namespace: job.namespace).index)
@@ -31,6 +31,15 @@ struct Performer: Sendable {
     } catch {
       return .failed("\(error)")
     }
+  }
+
+  private func describe(_ pool: Pool, _ trial: RemovalTrial?) async throws -> PoolStatus {
+    var status = try await provider(of: pool).describe(pool)
+    if let trial {
+      let candidates = trial.candidates.map(\.nodeID)
+      status.neededNodes = try await server.dryRuns.neededNodes(among: candidates, removing: trial.count)
+    }
+    return status
   }
 
   /// The log refuses a deposed leader, but a provider cannot tell.

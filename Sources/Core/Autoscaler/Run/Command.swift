@@ -4,8 +4,8 @@ public import State
 
 /// What the shell is to do next for a policy.
 public enum Command: Sendable {
-  /// Ask the provider; answered by `.pool`.
-  case describe(Pool)
+  /// Ask the provider; answered by `.pool`. With a trial, the scheduler also says which of its nodes are needed.
+  case describe(Pool, trial: RemovalTrial? = nil)
   /// Ask the sources; answered by `.readings` in the same order. `count` is the target's.
   case query([Query], count: Int)
   /// Set a group's count, or only add an event.
@@ -20,6 +20,14 @@ public enum Command: Sendable {
   case grow(Pool, to: Int)
   /// Have the provider terminate this machine and make the pool one smaller.
   case terminate(Pool, instance: String)
+}
+
+/// The drains to rehearse before a pool shrinks.
+public struct RemovalTrial: Sendable {
+  /// In the order in which they would go.
+  public let candidates: [NodeRemoval]
+  /// How many of them are to go.
+  public let count: Int
 }
 
 /// What became of a `Command`.

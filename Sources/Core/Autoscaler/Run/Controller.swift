@@ -1,4 +1,5 @@
 internal import Codec
+internal import Explain
 internal import Model
 internal import State
 
@@ -7,13 +8,20 @@ struct Controller: Sendable {
   /// What the command under way is for.
   enum Step: Sendable {
     case describing
+    /// A terminated node is being purged, and these are next.
+    case purging(ArraySlice<Identifier>)
     case querying
+    /// The scheduler is asked whether the work of the nodes that are to go fits elsewhere.
+    case rehearsing(Decision, RemovalTrial)
     /// The decision is being committed; `Report` is what holds if that succeeds.
     case deciding(Report)
     /// An event that changes nothing is being committed.
     case noting
     case operating(PoolOperation)
   }
+
+  /// How many more nodes than are to go are rehearsed at most, which bounds the work of an evaluation.
+  private static let spareCandidates: Int = 50
 
   /// The policy of the evaluation under way, or of the last one.
   private(set) var policy: Policy
@@ -92,11 +100,14 @@ struct Controller: Sendable {
     case (.operating(let operation)?, _): return operate(operation, outcome, situation)
     case (.describing?, .pool(let status)):
       (pool, count) = (status, min(max(status.count, 0), Policy.largestCount))
-      guard let busy = status.busy else { return query() }
+      guard let busy = status.busy else { return purge(nodesToPurge(status, situation.state)[...]) }
       return note(Report(status: .waiting, message: "not scaling: \(busy)", gist: "provider"), situation)
-    case (.describing?, .failed(let why)):
+    case (.describing?, .failed(let why)), (.rehearsing?, .failed(let why)):
       return note(Report(status: .error, message: "failed to read the pool: \(why)", gist: "target"), situation)
+    // The next evaluation repeats a purge that has failed.
+    case (.purging(let rest)?, _): return purge(rest)
     case (.querying?, .readings(let readings)): return decide(readings, situation)
+    case (.rehearsing(let decision, let trial)?, .pool(let status)): return finish(trial, status, decision, situation)
     case (.deciding(let decided)?, .done):
       (report, history) = (decided, ValueHistory())
       guard let record = situation.state.clusterScaling(policy.name), record.operation != nil else { return nil }
@@ -111,6 +122,18 @@ struct Controller: Sendable {
     let left: Nanoseconds = cooldown.left(of: min(policy.cooldown, policy.cooldownOnScaleUp), situation)
     if left > .zero { report = Report(status: .cooldown, message: "cooling down for another \(left.inWholeSeconds)") }
     return left > .zero
+  }
+
+  private func nodesToPurge(_ status: PoolStatus, _ state: StateReader) -> [Identifier] {
+    guard case .pool(let target) = policy.target, target.purgesNodes, !policy.isDryRun else { return [] }
+    return target.terminatedNodes(of: policy.name, status, state)
+  }
+
+  /// Purges these nodes one by one, and then continues the evaluation.
+  private mutating func purge(_ nodes: ArraySlice<Identifier>) -> Command {
+    guard let node = nodes.first else { return query() }
+    step = .purging(nodes.dropFirst())
+    return .purge(node)
   }
 
   private mutating func query() -> Command {
@@ -142,47 +165,115 @@ struct Controller: Sendable {
     let readings: [Reading] = history.readings(for: policy.checks, answers, at: situation.uptime)
     let decision: Decision = Decision(bounded, current: current, readings: readings)
     guard decision.count != current else { return note(Report(unchanged: decision), situation) }
-    func report(_ status: PolicyStatus, _ lead: String, gist: String = "") -> Report {
-      Report(status: status, message: "\(lead): \(decision.sentence)", meta: decision.meta, gist: gist)
-    }
-    let change: String = "from \(current) to \(decision.count)"
     let left: Nanoseconds = cooldown.left(
       of: decision.count > current ? policy.cooldownOnScaleUp : policy.cooldown, situation)
     if left > .zero {
-      return note(report(.cooldown, "not scaling \(change) for another \(left.inWholeSeconds)"), situation)
+      let lead = "not scaling from \(current) to \(decision.count) for another \(left.inWholeSeconds)"
+      return note(Report(.cooldown, lead, decision), situation)
     }
-    let removals: [NodeRemoval] = removals(current - decision.count, situation)
-    if let obstacle = obstacle(isShrinking: decision.count < current, removals, situation.state) {
-      return note(report(.waiting, "not scaling \(change), because \(obstacle)", gist: obstacle), situation)
-    }
-    let target: Int = removals.isEmpty ? decision.count : current - removals.count
-    let names: String = removals.map(\.instanceID).prefix(20).joined(separator: ", ")
-    let action: String = "from \(current) to \(target)" + (names.isEmpty ? "" : " by removing \(names)")
-    if policy.isDryRun { return note(report(.dryRun, "dry run: would scale \(action)", gist: action), situation) }
-    let decided: Report = report(.scaled, "scaling \(action)")
-    step = .deciding(decided)
-    return commit(decided.event(count: target, previous: current), removals, situation.state)
-  }
+    if let obstacle = obstacle(to: decision, situation.state) { return wait(decision, because: obstacle, situation) }
 
-  private func removals(_ count: Int, _ situation: Situation) -> [NodeRemoval] {
-    guard count > 0, case .pool(let target) = policy.target, let pool else { return [] }
-    return target.removals(count, pool, situation.state, servers: situation.servers)
+    guard decision.count < current, case .pool(let target) = policy.target, let pool else {
+      return scale(decision, removing: [], situation)
+    }
+    return shrink(target, pool, decision, situation)
   }
 
   /// Why the target cannot be scaled now.
-  private func obstacle(isShrinking: Bool, _ removals: [NodeRemoval], _ state: StateReader) -> String? {
+  private func obstacle(to decision: Decision, _ state: StateReader) -> String? {
     switch policy.target {
     case .group(let name):
-      guard let deployment = state.latestDeployment(ofJob: name.job)?.value, deployment.isActive else { return nil }
-      return "deployment \(deployment.id.short) is running"
+      if let deployment = state.latestDeployment(ofJob: name.job)?.value, deployment.isActive {
+        return "deployment \(deployment.id.short) is running"
+      }
+      // A sick instance is idle, which lowers the group's average. `job scale` warns a person, and nobody reads a warning here.
+      return state.job(name.job)?.warning(aboutScaling: name.group, to: decision.count, state).map { "of \($0)" }
     case .pool(let pool):
       // A deployment may be waiting for the very nodes that would be added.
-      guard isShrinking else { return nil }
-      let none: String =
-        "no node can be removed (it must be ready, eligible, outside of deployments, without a sticky volume that cannot "
-        + "migrate, matched to an instance and allowed by \(pool.selector.rawValue))"
-      return pool.unsettled(state) ?? (removals.isEmpty ? none : nil)
+      return decision.count < decision.current ? pool.unsettled(state) : nil
     }
+  }
+
+  /// Selects the nodes to remove, or has the scheduler try that first.
+  private mutating func shrink(_ target: Pool, _ status: PoolStatus, _ decision: Decision, _ situation: Situation)
+    -> Command?
+  {
+    let state = situation.state
+    let ranked = target.removals(Policy.largestCount, status, state, servers: situation.servers)
+    if ranked.isEmpty {
+      let none =
+        "no node can be removed (it must be ready, eligible, outside of deployments, without a sticky volume that cannot "
+        + "migrate, matched to an instance and allowed by \(target.selector.rawValue))"
+      return wait(decision, because: none, situation)
+    }
+
+    // Only working machines are ever removed, so counting the others would leave a pool that has nothing else.
+    let working = target.workingMachines(status, state)
+    let surplus = working - decision.limits.lowerBound
+    guard surplus > 0 else {
+      let few = "only \(working) of its machines can run work, and min is \(decision.limits.lowerBound)"
+      return wait(decision, because: few, situation)
+    }
+
+    // A size that an operator has written down holds whatever runs. One that comes from a measurement may be too small.
+    let isFixed = policy.checks.allSatisfy { $0.query == nil }
+    let orderedSize = isFixed ? decision.count : decision.limits.upperBound
+    let isOrdered = decision.current > orderedSize
+    let count = min(decision.current - (isOrdered ? orderedSize : decision.count), surplus)
+
+    let first = Array(ranked.prefix(count))
+    let movesServices = first.contains { removal in
+      state.allocations(onNode: removal.nodeID).contains { !$0.value.isTerminal && $0.value.job.value.type == .service }
+    }
+    if isOrdered || !movesServices { return scale(decision, removing: first, situation) }
+
+    let trial = RemovalTrial(candidates: Array(ranked.prefix(count + Self.spareCandidates)), count: count)
+    step = .rehearsing(decision, trial)
+    return .describe(target, trial: trial)
+  }
+
+  /// Removes the first candidates that the cluster can do without.
+  private mutating func finish(
+    _ trial: RemovalTrial, _ status: PoolStatus, _ decision: Decision, _ situation: Situation
+  )
+    -> Command?
+  {
+    let state = situation.state
+    guard case .pool(let target) = policy.target, isCurrent(state), upcoming == policy else { return nil }
+    guard status.count == decision.current, status.busy == nil else { return nil }
+
+    let chosen = Array(trial.candidates.filter { !status.neededNodes.contains($0.nodeID) }.prefix(trial.count))
+    if chosen.isEmpty, let node = trial.candidates.first?.nodeID {
+      let needed =
+        "services of each node that could go would fit nowhere else (`serai node drain -enable -dry-run \(node.short)` "
+        + "names some)"
+      return wait(decision, because: needed, situation)
+    }
+
+    // A node may have changed during the trial. The next evaluation then begins again.
+    let removable = target.removals(Policy.largestCount, status, state, servers: situation.servers)
+    return chosen.allSatisfy(removable.contains) ? scale(decision, removing: chosen, situation) : nil
+  }
+
+  private mutating func wait(_ decision: Decision, because obstacle: String, _ situation: Situation) -> Command? {
+    let lead = "not scaling from \(decision.current) to \(decision.count), because \(obstacle)"
+    return note(Report(.waiting, lead, decision, gist: obstacle), situation)
+  }
+
+  private mutating func scale(_ decision: Decision, removing removals: [NodeRemoval], _ situation: Situation)
+    -> Command?
+  {
+    let current: Int = decision.current
+    let target: Int = removals.isEmpty ? decision.count : current - removals.count
+    let names: String = removals.map(\.instanceID).prefix(20).joined(separator: ", ")
+    let action: String = "from \(current) to \(target)" + (names.isEmpty ? "" : " by removing \(names)")
+    if policy.isDryRun {
+      return note(Report(.dryRun, "dry run: would scale \(action)", decision, gist: action), situation)
+    }
+
+    let decided = Report(.scaled, "scaling \(action)", decision)
+    step = .deciding(decided)
+    return commit(decided.event(count: target, previous: current), removals, situation.state)
   }
 
   private func isCurrent(_ state: StateReader) -> Bool {
@@ -260,6 +351,11 @@ struct Controller: Sendable {
 }
 
 extension Report {
+  /// For a decision that wants another count.
+  fileprivate init(_ status: PolicyStatus, _ lead: String, _ decision: Decision, gist: String = "") {
+    self.init(status: status, message: "\(lead): \(decision.sentence)", meta: decision.meta, gist: gist)
+  }
+
   /// For a decision that leaves the count as it is.
   fileprivate init(unchanged decision: Decision) {
     let troubled: [Decision.Vote] = decision.votes.filter { $0.count == nil }

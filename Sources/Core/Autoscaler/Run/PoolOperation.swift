@@ -7,6 +7,8 @@ internal import State
 struct PoolOperation: Sendable {
   /// The key in a drain's metadata whose value is the operation's index.
   static let drainKey: String = "autoscaler_operation"
+  /// The key whose value is the policy's name.
+  static let policyKey: String = "autoscaler_policy"
 
   private enum Progress {
     case untouched, draining, drained
@@ -27,8 +29,6 @@ struct PoolOperation: Sendable {
   /// Why the operation is given up.
   private var failure: String?
   private var hasCommandFailed: Bool = false
-  /// A client that has not been shut down yet registers again, and is not drained or purged twice.
-  private var purged: Set<Identifier> = []
   private(set) var report: Report?
 
   /// Until the next attempt or evaluation.
@@ -94,11 +94,6 @@ struct PoolOperation: Sendable {
     if failure == nil, status.count > limits.lowerBound, let removable {
       return .terminate(pool, instance: removable.instanceID)
     }
-    let gone: NodeRemoval? = operation.removals.first { !left.contains($0) && state.node($0.nodeID) != nil }
-    if pool.purgesNodes, let gone, !purged.contains(gone.nodeID) {
-      purged.insert(gone.nodeID)
-      return .purge(gone.nodeID)
-    }
     let kept: String = "kept " + left.prefix(20).map(\.instanceID).joined(separator: ", ")
     let why: String =
       failure ?? "the drain was cancelled or left a volume, the machine is protected, or the pool is at its min"
@@ -106,7 +101,7 @@ struct PoolOperation: Sendable {
   }
 
   private func progress(_ removal: NodeRemoval, _ state: StateReader) -> Progress {
-    guard let node = state.node(removal.nodeID)?.value, !purged.contains(node.id) else { return .drained }
+    guard let node = state.node(removal.nodeID)?.value else { return .drained }
     guard isDrainedByThis(node) else { return .untouched }
     if node.drainStrategy != nil { return .draining }
     guard node.schedulingEligibility == .ineligible else { return .reclaimed }
@@ -124,6 +119,7 @@ struct PoolOperation: Sendable {
     var request: NodeUpdateDrainRequest = NodeUpdateDrainRequest()
     request.drainSpec = spec
     request.meta = ["message": "scaling in by policy \(record.policy)", Self.drainKey: "\(operation.createIndex)"]
+    request.meta[Self.policyKey] = record.policy
     return .drain(node, request)
   }
 

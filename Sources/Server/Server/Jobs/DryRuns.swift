@@ -90,6 +90,33 @@ public struct DryRuns: Subsystem {
     }
   }
 
+  /// Drains the candidates in a copy of the state, in their order and until `count` of them are empty.
+  /// - Returns: the candidates that were skipped, because a service on them would have nowhere to go.
+  public func neededNodes(among candidates: [Identifier], removing count: Int) async throws(ServerError)
+    -> Set<Identifier>
+  {
+    // Without a deadline batch work is not listed. A real drain waits for it, and it needs no other node.
+    let spec: DrainSpec = .with { $0.deadline = .zero }
+
+    return try await run { dryRun, cancellation throws(ServerError) in
+      var needed: Set<Identifier> = []
+      var emptied = 0
+      for node in candidates where emptied < count && !cancellation.isCancelled {
+        var rehearsal = DrainRehearsal(of: node, spec, in: dryRun) { cancellation.isCancelled }
+        rehearsal.region = configuration.region
+
+        // It fails for a node that has been purged meanwhile, which is skipped too.
+        if let preview = try? rehearsal.preview(mayRead: { _ in true }), preview.stranded.isEmpty {
+          dryRun = rehearsal.dryRun
+          emptied += 1
+        } else {
+          needed.insert(node)
+        }
+      }
+      return needed
+    }
+  }
+
   /// What is or was wrong with a deployment.
   /// - Parameter withLogs: whether the caller may read what tasks wrote.
   public func failures(

@@ -12,7 +12,8 @@ struct DrainRehearsal {
   private let node: Identifier
   private let spec: DrainSpec
   private let shouldStop: () -> Bool
-  private var dryRun: DryRun
+  /// After `preview`, with the node drained and its services moved.
+  private(set) var dryRun: DryRun
   /// What the files of each volume on the node take.
   var usedBytes: [Identifier: Int64] = [:]
   /// For the constraints of volumes.

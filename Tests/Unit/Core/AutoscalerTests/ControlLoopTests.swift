@@ -156,6 +156,99 @@ struct ScalingControlLoopTests {
     #expect(pool.removals(9, status, cluster.state.reader, servers: []).map(\.instanceID) == removed)
   }
 
+  private var removedInstances: [String]? {
+    cluster.state.reader.clusterScaling("pool")?.operation?.removals.map(\.instanceID)
+  }
+
+  private func nodeIDs(_ names: String...) -> Set<Identifier> {
+    Set(cluster.state.reader.nodes.map(\.value.value).filter { names.contains($0.name) }.map(\.id))
+  }
+
+  @Test mutating func aNodeWhoseServicesFitNowhereElseIsSkipped() throws {
+    var status = try addNodes()
+    status.neededNodes = nodeIDs("full")
+    let oldestFirst = "node_selector_strategy = \"oldest_create_index\""
+    autoscaler.filePolicies = try policies(poolFile(check("pass-through"), target: oldestFirst))
+    try cluster.evaluate(&autoscaler, .values([2]), pool: status)
+    #expect(removedInstances == ["system", "half"])
+  }
+
+  @Test(
+    arguments: [
+      (check("pass-through"), 20, nil), (check("pass-through"), 3, ["full"]),
+      (check("fixed-value", "value = 2"), 20, ["full", "system"]),
+    ] as [(String, Int, [String]?)])
+  mutating func onlyAnOperatorsSizeRemovesNeededNodes(checks: String, most: Int, removed: [String]?) throws {
+    var status = try addNodes()
+    status.neededNodes = nodeIDs("full", "system", "half", "empty")
+    let oldestFirst = "node_selector_strategy = \"oldest_create_index\""
+    autoscaler.filePolicies = try policies(poolFile(checks, target: oldestFirst, limits: "max = \(most)"))
+    try cluster.evaluate(&autoscaler, .values([2]), pool: status)
+    #expect(removedInstances == removed)
+    #expect(autoscaler.statuses(cluster.situation).map(\.status) == [removed == nil ? "waiting" : "draining"])
+  }
+
+  @Test(arguments: [(["a"], nil), (["a", "b"], ["a"])] as [([String], [String]?)])
+  mutating func machinesWithoutANodeDoNotCountTowardsMin(nodes: [String], removed: [String]?) throws {
+    for name in nodes { try cluster.add(node: name) }
+    let oldestFirst = "node_selector_strategy = \"oldest_create_index\""
+    autoscaler.filePolicies = try policies(poolFile(check("pass-through"), target: oldestFirst))
+    try cluster.evaluate(&autoscaler, pool: PoolStatus(count: 3, instances: ["a", "b", "broken"]))
+    #expect(removedInstances == removed)
+  }
+
+  @Test mutating func aTerminatedNodeIsPurgedWhenItsAgentHasStopped() throws {
+    var status = try addNodes()
+    autoscaler.filePolicies = try policies(
+      poolFile("cooldown = \"1s\"\n" + check("pass-through"), target: "node_purge = true"))
+    try cluster.evaluate(&autoscaler, .values([3]), pool: status)
+    var ending = NodeDrainUpdate()
+    ending.node = try #require(nodeIDs("empty").first)
+    ending.completed = true
+    try cluster.apply(.nodeDrainUpdate(ending))
+    let termination = try cluster.evaluate(&autoscaler, .values([3]), pool: status)
+    #expect(termination == ["terminate empty", "drained and terminated empty"])
+
+    status = PoolStatus(count: 3, instances: ["full", "system", "other"])
+    #expect(try cluster.evaluate(&autoscaler, .values([3]), pool: status) == [])
+
+    // The provider has lost "half" too, which the autoscaler has not drained.
+    var update = NodeStatusUpdate()
+    for node in nodeIDs("empty", "half") {
+      var change = NodeStatusChange()
+      change.node = node
+      change.status = .down
+      update.updates.append(change)
+    }
+    try cluster.apply(.nodeStatusUpdate(update))
+    #expect(try cluster.evaluate(&autoscaler, .values([3]), pool: status) == ["purge"])
+  }
+
+  @Test(arguments: [(0, "waiting"), (1, "scaled")] as [(UInt32, String)])
+  mutating func aGroupDoesNotShrinkOntoASickInstance(sick: UInt32, status: String) throws {
+    try cluster.add(node: "a")
+    var job = scaledJob(check("pass-through"))
+    job.resources = "cpu = 100\nmemory = 100"
+    try cluster.run(job)
+
+    var reports = AllocationClientUpdates()
+    for allocation in cluster.state.reader.allocations(ofJob: JobKey("default", job.id)).map(\.value) {
+      var task = TaskState()
+      task.failed = allocation.nameIndex == sick
+      task.state = task.failed ? .dead : .running
+      var report = AllocationStatusChange()
+      report.id = allocation.id
+      report.clientStatus = .running
+      report.taskStates = [allocation.group?.tasks.first?.name ?? "": task]
+      reports.updates.append(report)
+    }
+    try #require(reports.updates.count == 2)
+    try cluster.apply(.allocationClientUpdates(reports))
+
+    try cluster.evaluate(&autoscaler, .values([1]))
+    #expect(autoscaler.statuses(cluster.situation).map(\.status) == [status])
+  }
+
   @Test mutating func theProvidersLimitsAndActivitiesCount() throws {
     autoscaler.filePolicies = try policies(poolFile(check("pass-through")))
     var status = PoolStatus(count: 1, instances: [], busy: "launching")

@@ -110,6 +110,27 @@ import Testing
     try await server.remove()
   }
 
+  @Test func nodesThatAreRemovedTogetherCompeteForTheFreeCapacity() async throws {
+    let server = try await TestServer()
+    var nodes: [FakeNode] = []
+    // Each node has one job, and the only free capacity is for one of them. The job of "full" cannot move at all.
+    for (name, constraint) in [("full", Self.pinned), ("first", ""), ("second", "")] {
+      let node = try await Self.node(server, name, memory: 400)
+      try await server.register(Self.job(name, job: constraint))
+      try await node.runAll(server, healthy: true)
+      nodes.append(node)
+    }
+    let spare = try await Self.node(server, "spare", memory: 400)
+    let ids = nodes.map(\.id)
+
+    #expect(try await server.server.dryRuns.neededNodes(among: ids, removing: 1) == [ids[0]])
+    #expect(try await server.server.dryRuns.neededNodes(among: ids, removing: 2) == [ids[0], ids[2]])
+    #expect(try await server.server.dryRuns.neededNodes(among: [ids[1], spare.id], removing: 2) == [spare.id])
+    #expect(try await server.server.dryRuns.neededNodes(among: [spare.id, ids[1]], removing: 2) == [ids[1]])
+    for node in nodes + [spare] { await node.close() }
+    try await server.remove()
+  }
+
   @Test func aDrainInProgressGetsTheRoomFirst() async throws {
     let server = try await TestServer()
     let first = try await Self.node(server, "first", memory: 600)
