@@ -111,8 +111,7 @@ public struct TemplateTurns {
     if hasTried, !allocation.mayServe(state) { return false }
 
     // A check without a result is about to say whether its failure with a value would count.
-    let availability = Availability(of: allocation, ignoresChecks: false, state)
-    if availability.mayServe, !availability.serves { return false }
+    if allocation.mayServe(state), !allocation.serves(state) { return false }
 
     return budget.permits(stopping: allocation.id, maxParallel: limit) || isRepair(allocation)
   }

@@ -41,6 +41,8 @@ extension StoredAllocation {
 
   var healthyDeadline: Nanoseconds { group?.update?.healthyDeadline ?? .minutes(5) }
 
+  func serves(_ state: StateReader) -> Bool { Availability(of: self, ignoresChecks: false, state).serves }
+
   func mayServe(_ state: StateReader) -> Bool { Availability(of: self, ignoresChecks: false, state).mayServe }
 
   /// Whether it does not serve because of a failure. An allocation that is only starting, or is unreachable, is not down.

@@ -19,7 +19,7 @@ extension Rollout {
       if last.runs(job) { return isUnderWay && last.deploymentID.isNone }
 
       // The last rollout gave the node its candidate, which has not brought it up.
-      if leftOutBefore.contains(last.nodeID), last.deploymentID.isNone { return !last.mayServe(state) }
+      if leftOutBefore.contains(last.nodeID), last.deploymentID.isNone { return !last.serves(state) }
       return last.isDown(state) && (runsProvenTasks(last, state) || last.hasNeverServedOnNewNode(state))
     }
 
@@ -32,7 +32,7 @@ extension Rollout {
     let leftOut = Set(leftOutNodes)
     let recovered = instances.filter { last in
       guard leftOut.contains(last.nodeID) else { return false }
-      return last.version == candidate ? last.deploymentStatus?.healthy == true : last.mayServe(state)
+      return last.version == candidate ? last.deploymentStatus?.healthy == true : last.serves(state)
     }
     leftOutNodes = leftOut.subtracting(recovered.map(\.nodeID)).sorted()
   }
