@@ -47,6 +47,9 @@ extension Rollout {
     let down = instances.filter { last in
       if isUnderWay, proven != nil { return leftOut.contains(last.nodeID) && !last.mayServe(state) }
 
+      // It may only have been starting when it got its turn.
+      if last.isOnTrial, last.hasTemplateTurn, !leftOut.contains(last.nodeID) { return false }
+
       // A restart or a new value has no stored set, and may itself have made a check fail a moment ago.
       return last.isDown(checkGrace: last.healthyDeadline, state)
         && (leftOut.contains(last.nodeID) || runsProvenTasks(last, state))
