@@ -43,7 +43,9 @@ struct Headcount {
     let failures: [Shared<StoredAllocation>] = all.filter {
       $0.value.isUnreplacedService && !present.contains(Instance($0.value))
     }
-    failed = failures.max { $0.value.createIndex < $1.value.createIndex }
+    // Nothing stops a failed allocation whose index a lower count has removed.
+    let isShort: Bool = presentCount < group.count ?? 1
+    failed = isShort ? failures.max { $0.value.createIndex < $1.value.createIndex } : nil
 
     // Every missing instance is being restored, so each counts unless it fits nowhere.
     let delayed: Int = failures.count { state.evaluation($0.value.followupEvalID)?.value.status == .pending }
