@@ -33,7 +33,7 @@ extension NodePass {
   }
 
   /// Whether an earlier version has failed on a node that the rollout does not leave out.
-  private func isBroken(_ slot: Int) -> Bool {
+  func isBroken(_ slot: Int) -> Bool {
     guard let last = before[slot]?.value, !leftOut.contains(slot) else { return false }
     return last.clientStatus == .failed && !last.isServerTerminal && !last.runs(job)
   }

@@ -101,9 +101,11 @@ struct NodePass {
     excluded.isOneStopping = allocations.contains { $0.value.isServerTerminal && $0.value.holdsResources }
     let moving: Int = excluded.records.isEmpty ? 0 : min(excluded.records.count, openNodes(besides: occupied, &plan))
 
+    // A deployment that waits for its canary can have it on a broken node, also if nothing else is left to replace.
+    let broken: Int = rollout?.state?.awaitsPromotion == true ? before.keys.count(where: isBroken) : 0
     var step: SystemRollout.Step =
       rollout?.step(
-        outdated: outcome.outdated + moving, nodes: outcome.nodes + moving, current: current, isDeployed: isDeployed,
+        outdated: outcome.outdated + moving + broken, nodes: outcome.nodes + moving, current: current, isDeployed: isDeployed,
         now: plan.now)
       ?? .init(replacements: outdated.count)
     outcome.canaries = step.canaries
