@@ -108,8 +108,12 @@ extension ClusterHistory {
     attempt(of: member).contains { other in
       let failedAt = other.firstTime { $0.clientStatus == "failed" } ?? Run.never
       let signalledAt = runs(of: other.first.id).last?.signalledAt ?? time
+      // A member whose GPU is dead never gets as far as a run.
+      let hasLostDevice =
+        group(of: other.first).gpus > 0 && other.wasEver { $0.clientStatus == "lost" }
+        && steps([.breakDevice], from: other.placedAfter, to: time).contains { $0.node == other.first.node }
       return other !== member
-        && (failedAt <= nextView(after: time) || hadToEnd(other, at: time)
+        && (failedAt <= nextView(after: time) || excuses(.deviceFailed, if: hasLostDevice) || hadToEnd(other, at: time)
           || hadToEnd(other, at: min(signalledAt, time)))
     }
   }
