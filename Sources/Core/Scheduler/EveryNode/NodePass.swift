@@ -105,7 +105,8 @@ struct NodePass {
     let broken: Int = rollout?.state?.awaitsPromotion == true ? before.keys.count(where: isBroken) : 0
     var step: SystemRollout.Step =
       rollout?.step(
-        outdated: outcome.outdated + moving + broken, nodes: outcome.nodes + moving, current: current, isDeployed: isDeployed,
+        outdated: outcome.outdated + moving + broken, nodes: outcome.nodes + moving, current: current,
+        isDeployed: isDeployed,
         now: plan.now)
       ?? .init(replacements: outdated.count)
     outcome.canaries = step.canaries

@@ -398,7 +398,8 @@ private struct JobGoal {
     let isLastOfSeveral: Bool = running.count == 1 && job.count(of: group) > shape.maxParallel
     let lacksNode: Bool = shape.kind == .system && job.waitReason(of: group) == "resources"
     let lacksBudget: Bool =
-      lacksNode ||      !job.live(of: group).allSatisfy(serves) || !stranded(of: group).isEmpty || isIncomplete && isHeld(group)
+      lacksNode || !job.live(of: group).allSatisfy(serves) || !stranded(of: group).isEmpty
+      || isIncomplete && isHeld(group)
     if excuses(.budgetUsedUp, if: isLastOfSeveral || lacksBudget) || awaitsReschedule(group) { return unexplained }
 
     let wasHalted: Bool = history.runs.contains {
@@ -420,7 +421,8 @@ private struct JobGoal {
       let end = old.signalledAt
     else { return false }
     // An allocation that a bad value has taken down counts for the next value.
-    return history.isValid(view.value, at: trial.start.time) && history.isValid(old.start.value ?? 0, at: old.start.time)
+    return history.isValid(view.value, at: trial.start.time)
+      && history.isValid(old.start.value ?? 0, at: old.start.time)
       && !old.served(from: end - history.cluster.latency, to: end)
   }
 

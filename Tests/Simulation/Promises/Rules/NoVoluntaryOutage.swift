@@ -177,7 +177,10 @@ extension ClusterHistory {
 
     // Only `overlap = true` makes a drain wait for a node.
     let hasReplacement: Bool =
-      new.map { $0.first.createIndex > old.first.createIndex && !$0.last.isCanary && !$0.last.isStandby && $0.stoppedAt > stopped } ?? false
+      new.map {
+        $0.first.createIndex > old.first.createIndex && !$0.last.isCanary && !$0.last.isStandby
+          && $0.stoppedAt > stopped
+      } ?? false
     let lacksNode = views(from: stopped - cluster.latency, to: stopped).contains { view in
       view.job(old.job.id).map { !fits(old.first.group, of: $0, in: view) || waitsForReservation($0, in: view) } ?? true
     }
