@@ -21,6 +21,9 @@ public func sleep(for duration: Duration) async -> Bool {
 /// Whether the machine has one processor. Dispatch sizes the queues of Swift's pool by this number, not by the affinity.
 private let hasOneProcessor: Bool = sysconf(Int32(_SC_NPROCESSORS_CONF)) == 1
 
+/// Long enough to need a timer. Dispatch queues a sleep that is already over at once, ahead of the timers that are due.
+private let shortestTimedSleep: Duration = .microseconds(50)
+
 /// Lets other tasks and due timers run. Call it in each round of a loop whose input may always be ready.
 ///
 /// Swift's pool has one thread for each processor, so that many such loops would stop the whole agent, and its heartbeats.
@@ -31,7 +34,7 @@ private let hasOneProcessor: Bool = sysconf(Int32(_SC_NPROCESSORS_CONF)) == 1
 public func letOthersRun() async {
   // The sleep of a cancelled task does not suspend it.
   guard hasOneProcessor, !Task.isCancelled else { return await Task.yield() }
-  await sleep(for: .zero)
+  await sleep(for: shortestTimedSleep)
 }
 
 /// Polls until `condition` holds; for what cannot send a `Signal`. False if the time is over or the task was cancelled.
