@@ -49,7 +49,8 @@ extension NodePass {
         continue
       }
 
-      replacement.isCanary = isUpdate ? step.areCanaries && isCounted : step.needsCanary(after: old)
+      // Outside of the deployment a standby gets no mark, and one that lacks it would be cancelled again and again.
+      replacement.isCanary = isCounted && (isUpdate ? step.areCanaries : step.needsCanary(after: old))
       let progress: Replacement.Progress = plan.advance(
         replacement, in: group, isDeployed: isDeployed && isCounted, within: &budget)
       if progress == .refused {
