@@ -34,6 +34,8 @@ private let shortestTimedSleep: Duration = .microseconds(50)
 public func letOthersRun() async {
   // The sleep of a cancelled task does not suspend it.
   guard hasOneProcessor, !Task.isCancelled else { return await Task.yield() }
+
+  // There is no condition to wait for: only a timed sleep queues this task behind the timers that are due.
   await sleep(for: shortestTimedSleep)
 }
 

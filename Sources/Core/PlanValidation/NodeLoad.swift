@@ -14,7 +14,10 @@ struct NodeLoad {
     let handedOver = Set(bookings.flatMap(\.awaited).filter(isStopping))
 
     // A full node has hundreds of bookings, so these four are summed without hashing.
-    var (cpu, memory, disk, allocations) = (0, 0, 0, 0)
+    var cpu = 0
+    var memory = 0
+    var disk = 0
+    var allocations = 0
 
     for booking in bookings where !handedOver.contains(booking.id) {
       let predecessor = booking.sharesWith.flatMap { id in bookings.first { $0.id == id } }
