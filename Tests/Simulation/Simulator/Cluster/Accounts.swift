@@ -34,13 +34,23 @@ func account(of changes: Changes) -> String? {
   if changes.isRestoration { return "entry \(changes.index): a saved state is in force" }
   let parts = changes.records.compactMap { record -> String? in
     switch record {
-    case .node(let node): "\(node.value.name) \(node.value.status)"
+    case .node(let node): "\(node.value.name) \(node.value.status) \(node.value.id.short)"
     case .allocation(let allocation): account(of: allocation.value)
+    case .job(let job): account(ofRollouts: job.value)
     case .deployment(let deployment): "deployment of \(deployment.value.jobID) \(deployment.value.status)"
     default: nil
     }
   }
   return parts.isEmpty ? nil : "entry \(changes.index): " + parts.joined(separator: ", ")
+}
+
+private func account(ofRollouts job: StoredJob) -> String? {
+  let rollouts = job.rollouts.sorted { $0.key < $1.key }.map { name, rollout in
+    let proven = rollout.proven.map { "v\($0)" } ?? "nothing"
+    let down = rollout.leftOutNodes.map(\.short) + rollout.downIndexes.map(String.init)
+    return "rollout of \(job.key.id).\(name) from \(proven) to v\(rollout.candidate) without [\(down.joined(separator: " "))]"
+  }
+  return rollouts.isEmpty ? nil : rollouts.joined(separator: ", ")
 }
 
 func account(of allocation: StoredAllocation) -> String {
@@ -53,7 +63,18 @@ func account(of allocation: StoredAllocation) -> String {
   if allocation.awaitsPredecessor { facts.append("held") }
   if let isHealthy = allocation.deploymentStatus?.healthy { facts.append(isHealthy ? "healthy" : "unhealthy") }
   if let order = allocation.diskOrder { facts.append("disk \(order.action)") }
-  if let templates = allocation.condition.templates { facts.append("template \(templates.phase)") }
+  if allocation.deploymentID.isNone, allocation.job.value.isLongRunning { facts.append("outside") }
+  if let check = allocation.condition.checks.first { facts.append(check.status.rawValue) }
+  if !allocation.condition.unsettledTasks.isEmpty { facts.append("unsettled") }
+  if let templates = allocation.condition.templates {
+    facts.append("template \(templates.phase)")
+
+    let lists = [("taken", templates.taken), ("waiting", templates.waiting), ("failed", templates.failed)]
+    for (name, changes) in lists + [("blameless", allocation.valuesTriedWhileDown)] where !changes.isEmpty {
+      facts.append(([name] + changes.map { String($0.mark) }).joined(separator: " "))
+    }
+  }
+  if let order = allocation.templateOrder { facts.append("order \(order.verdict) \(order.index)") }
 
   return "\(allocation.name) \(allocation.id.short) on \(allocation.nodeName) "
     + "(v\(allocation.job.value.version ?? 0), \(facts.joined(separator: ", ")))"
