@@ -144,6 +144,9 @@ extension StoredAllocation {
   var failureTime: Timestamp {
     guard isClientTerminal else { return modifyTime }
     let last = taskStates.values.map(\.finishedAt).max() ?? .zeroValue
-    return last == .zeroValue ? modifyTime : last
+    guard last != .zeroValue else { return modifyTime }
+
+    // A node whose clock is behind would otherwise have every delay over before it begins.
+    return max(last, createTime)
   }
 }
