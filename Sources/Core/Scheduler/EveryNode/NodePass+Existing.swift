@@ -80,10 +80,10 @@ extension NodePass {
   /// What ends by itself is begun anew on its node: at once, and later each time when it goes on ending. (The `reschedule`
   /// block is not for system jobs; without any delay a task that can't run would fill the state with its attempts.)
   mutating func retry(_ allocation: Shared<StoredAllocation>, _ occupied: inout Set<Int>, _ plan: inout SchedulingRun) {
-    guard let slot = plan.columns.slot(of: allocation.value.nodeID), !occupied.contains(slot), retried[slot] == nil
-    else {
-      return
-    }
+    guard let slot = plan.columns.slot(of: allocation.value.nodeID), plan.columns.isCandidate(slot),
+      allocation.value.nextAllocation.isNone, !occupied.contains(slot), retried[slot] == nil
+    else { return }
+
     var events = allocation.value.rescheduleTracker?.events ?? []
     // One that has run for an hour since was well.
     if let last = events.last, allocation.value.failureTime - Timestamp(nanoseconds: last.rescheduleTime) > .hours(1) {
@@ -100,7 +100,6 @@ extension NodePass {
     case .now(let event): retried[slot] = (allocation, history.keptByReplacement + [event])
     case .later(let due):
       occupied.insert(slot)
-      if allocation.value.hasFailedOnClosedNode(plan.state) { closed.insert(slot) }
       delayed.append((allocation, due))
       updates.ignore += 1
       updates.rescheduleLater += 1

@@ -17,10 +17,7 @@ extension NodePass {
   }
 
   private func addWaits(_ metric: AllocMetric, to plan: inout SchedulingRun) {
-    for (allocation, due) in delayed
-    where plan.columns.slot(of: allocation.value.nodeID).map(plan.columns.isCandidate) == true {
-      plan.waits.add(.delay(allocation, until: due), to: group.name)
-    }
+    for (allocation, due) in delayed { plan.waits.add(.delay(allocation, until: due), to: group.name) }
 
     let exhausted: Set<Int> = Set(counts.exhaustedSlots.map(Int.init))
     if let quotaShortage, !exhausted.isEmpty { plan.waits.add(quotaShortage.reason, to: group.name) }
