@@ -54,7 +54,7 @@ extension StoredAllocation {
 
     switch AllocationHealth(self, state).problem {
     case .crashed: return true
-    case .check where !condition.isVerifying && hasHadTimeToStart(state):
+    case .check(let check) where check.status == .critical && !condition.isVerifying && hasHadTimeToStart(state):
       // The check's last change was a change of the allocation too.
       return checkGrace == .zero || state.time - modifyTime >= checkGrace
     default:
