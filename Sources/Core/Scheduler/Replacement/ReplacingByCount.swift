@@ -75,6 +75,11 @@ extension SchedulingRun {
     // Rule 5: an operator moves a sick instance to repair it, and the fault may be its node's.
     if old.group?.leavesDataBehind != true, old.isDown(state) { request.avoidedNodes.insert(old.nodeID, at: 0) }
 
+    // The last move may have been given up because its copy failed.
+    if let copy = state.allocation(old.nextAllocation)?.value, copy.clientStatus == .failed {
+      request.avoidedNodes.insert(copy.nodeID, at: 0)
+    }
+
     // What leaves anyway is not in the way of its own group.
     if !prepares(replacement), leavesWithoutPlace(replacement) {
       stop(replacement.old, replacement.stopReason)
