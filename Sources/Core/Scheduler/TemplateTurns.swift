@@ -113,7 +113,12 @@ public struct TemplateTurns {
     // A check without a result is about to say whether its failure with a value would count.
     if allocation.mayServe(state), !allocation.serves(state) { return false }
 
-    return budget.permits(stopping: allocation.id, maxParallel: limit) || isRepair(allocation)
+    if isRepair(allocation) { return true }
+
+    // A restart before its first verdict would leave open whether the version or the value has failed.
+    if allocation.awaitsVerdictOfNode, !allocation.mayServe(state), !allocation.isDown(state) { return false }
+
+    return budget.permits(stopping: allocation.id, maxParallel: limit)
   }
 
   /// One that is down may be so only for a moment, so it waits for its turn at an unproven value. It has nothing to lose if

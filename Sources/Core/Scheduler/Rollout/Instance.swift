@@ -39,6 +39,8 @@ extension StoredAllocation {
   /// Whether it waits for its first verdict. A system job's allocation gets none outside of a deployment.
   var isUntried: Bool { deploymentStatus?.healthy == nil && (job.value.type == .service || !deploymentID.isNone) }
 
+  var awaitsVerdictOfNode: Bool { isUntried && group?.update?.healthCheck != "manual" }
+
   var healthyDeadline: Nanoseconds { group?.update?.healthyDeadline ?? .minutes(5) }
 
   func serves(_ state: StateReader) -> Bool { Availability(of: self, ignoresChecks: false, state).serves }
@@ -65,7 +67,7 @@ extension StoredAllocation {
 
   /// The time decides only where no node will give a verdict. A late verdict means that the failing check is old news too.
   private func hasHadTimeToStart(_ state: StateReader) -> Bool {
-    if isUntried, group?.update?.healthCheck != "manual" { return false }
+    if awaitsVerdictOfNode { return false }
     return deploymentStatus?.healthy != nil || state.time - createTime >= healthyDeadline
   }
 
