@@ -72,7 +72,7 @@ final class GroupStatus {
     let mayExcludeAll: Bool = isOnEveryNode && outdated > 0 && !isAdvancing
     let isUnplaced: Bool = queued > 0 || mayExcludeAll && waits.contains(where: \.isOfPlacement)
     if !isBatch { judgeRollout(outdated: outdated, isUnplaced: isUnplaced) }
-    if job.spec.value.type == .system, outdated > 0, deployment?.isActive != true { judgeIneligibleNodes(regular) }
+    if job.spec.value.type == .system, outdated > 0 { judgeIneligibleNodes(regular) }
     judgeStandbys(withStandbys)
     judgeOverlaps(all)
     if queued > 0, placed >= counts.wanted { judgeUnplacedMove(regular) }
@@ -94,14 +94,14 @@ final class GroupStatus {
     explainRefusal(of: regular, outdated: outdated)
 
     addOperatorStep()
-    addFailedDeployment(among: regular)
+    addFailedDeployment(among: present)
   }
 
   /// The fault of an earlier version's allocation must not hide that the version which might mend it has failed.
-  private func addFailedDeployment(among live: [Shared<StoredAllocation>]) {
+  private func addFailedDeployment(among allocations: [Shared<StoredAllocation>]) {
     guard let deployment, deployment.status == .failed, deployment.taskGroups[counts.name] != nil, let condition,
-      condition.severity == .fault,
-      live.contains(where: { $0.value.id == condition.allocation && $0.value.job.value.version != version })
+      condition.severity == .fault, !counts.reason.contains(job.remedyForFailedDeployment),
+      allocations.contains(where: { $0.value.id == condition.allocation && $0.value.job.value.version != version })
     else { return }
 
     counts.reason += "; " + sentence(forFailed: deployment)
@@ -367,7 +367,7 @@ final class GroupStatus {
       let text = "node \"\(old.nodeName)\" runs an earlier version until it is made eligible"
       if let fault = condition, fault.severity == .fault, fault.allocation == old.id {
         condition = HealthCondition(.fault, fault.text() + "; " + text, of: old.id)
-      } else {
+      } else if deployment?.isActive != true {
         note(HealthCondition(.impaired, text, of: old.id))
       }
     }
