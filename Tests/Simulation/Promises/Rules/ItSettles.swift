@@ -235,8 +235,7 @@ private struct JobGoal {
   private func hasWorkLeft(_ group: Int) -> Bool {
     let concluded: [AllocationView] = current(of: group).filter { allocation in
       guard let life = history.allocation(allocation.id), let end = life.firstTime(\.hasEnded) else { return false }
-      let isOutOfTime: Bool = end - life.placedAfter >= shape.workingTime ?? Run.never
-      let isCutShort: Bool = isOutOfTime || !history.drains(of: life, by: end).isEmpty
+      let isCutShort: Bool = isOutOfTime(life) || !history.drains(of: life, by: end).isEmpty
       return allocation.hasSucceeded || excuses(.workConcluded, if: isCutShort && !mayResume(allocation))
     }
     return Set(concluded.map(\.index)).count < job.count(of: group)
@@ -294,11 +293,18 @@ private struct JobGoal {
     if excuses(.rescheduleDelay, if: shape.reschedule == .never && allocation.clientStatus == "failed") { return true }
     guard let life = history.allocation(allocation.id), !mayResume(allocation) else { return false }
 
-    let end: Milliseconds = life.firstTime(\.hasEnded) ?? view.time
-    let isOutOfTime: Bool = end - life.placedAfter >= shape.workingTime ?? Run.never
     let isEvicted: Bool = shape.checkpoints && allocation.desiredStatus == "evict"
     return excuses(
-      .workConcluded, if: isOutOfTime || isEvicted || !history.drains(of: life, by: view.time).isEmpty)
+      .workConcluded, if: isOutOfTime(life) || isEvicted || !history.drains(of: life, by: view.time).isEmpty)
+  }
+
+  private func isOutOfTime(_ life: AllocationLife) -> Bool {
+    guard let limit = shape.workingTime else { return false }
+
+    // A restore can bring back an allocation that had ended.
+    let lastAlive = life.changes.last { !$0.view.hasEnded }?.time ?? 0
+    let end = life.changes.first { $0.time > lastAlive }?.time ?? view.time
+    return end - life.placedAfter >= limit || history.wasClockWrong(on: life.first.node, from: life.placedAfter, to: end)
   }
 
   /// The failed allocations that have no successor yet.

@@ -97,6 +97,11 @@ struct DecisionAudit {
       // The state does not say who has forced a move. The rule that watches the tasks knows the drains' deadlines.
       let mayBeForcedByDrain = old.isForcedToMove && !old.hasSwitchingVolume(in: before)
       if new.isServerTerminal, !mayBeForcedByDrain { findings.judged.append(old.id) }
+
+      // After `job stop` no node serves, so no earlier rollout is to blame for a node that does not come up.
+      if change.stopReason == .jobStopped, before.job(old.jobKey)?.isStopped != false {
+        takenDown[AuditedInstance(old)] = nil
+      }
       guard old.isServing(in: before), !old.isExtraCanary else { continue }
 
       if new.demand.memory < old.demand.memory { shrunk.append(new) }
