@@ -111,9 +111,15 @@ package final class ClusterHistory {
 
   /// Whether a task can serve with a value of its template.
   package func isValid(_ value: Int, at time: Milliseconds) -> Bool {
-    func bound(_ action: Action) -> Int {
-      steps.filter { $0.action == action && $0.time <= time }.map(\.amount).max() ?? 0
-    }
-    return bound(.revokeOlderValues) <= value && value <= bound(.acceptValue)
+    highestAmount(of: .revokeOlderValues, by: time) <= value && hasBeenValid(value, by: time)
+  }
+
+  /// The same, but the value may have been revoked since.
+  func hasBeenValid(_ value: Int, by time: Milliseconds) -> Bool {
+    value >= 0 && value <= highestAmount(of: .acceptValue, by: time)
+  }
+
+  private func highestAmount(of action: Action, by time: Milliseconds) -> Int {
+    steps.filter { $0.action == action && $0.time <= time }.map(\.amount).max() ?? 0
   }
 }

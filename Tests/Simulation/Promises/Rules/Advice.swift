@@ -65,12 +65,25 @@ extension ClusterHistory {
     return shape.groups.contains { $0.flaw != .sound } ? .runNewVersion : nil
   }
 
+  /// Whether a system job's current version does not fit on a node that wants it, by the sums of the last view.
+  private func lacksPlaceOnSomeNode(_ job: JobView) -> Bool {
+    guard let view = views.last, shape(of: job).isOnEveryNode else { return false }
+
+    return job.groups.map(\.number).contains { group in
+      view.nodes.filter(\.takesWork).map(\.number).contains { node in
+        let present = job.live(of: group).first { $0.node == node }
+        return present?.version != job.version && isFeasible(node, for: group, of: shape(of: job))
+          && !nodes(fitting: group, of: job, in: view, replacing: present).contains(node)
+      }
+    }
+  }
+
   /// What is left once the operator has followed all advice, and waited.
   package var deadEnds: [Violation] {
     // No new version helps a system job onto a node that is full. Its wait reason may name a graver lack.
     let open = openJobs.filter { job, _ in
       let lacksCapacity = job.deployment?.status == "failed" && job.reason.contains("could not be placed")
-      return !excuses(.noCapacity, if: lacksCapacity && shape(of: job).isOnEveryNode)
+      return !excuses(.noCapacity, if: lacksCapacity && lacksPlaceOnSomeNode(job))
     }
 
     return open.map { job, advice in

@@ -402,9 +402,8 @@ private struct JobGoal {
     }
 
     let isLastOfSeveral: Bool = running.count == 1 && job.count(of: group) > shape.maxParallel
-    let lacksNode: Bool = shape.kind == .system && job.waitReason(of: group) == "resources"
     let lacksBudget: Bool =
-      lacksNode || !job.live(of: group).allSatisfy(serves) || !stranded(of: group).isEmpty
+      hasFailedNode(in: group) || !job.live(of: group).allSatisfy(serves) || !stranded(of: group).isEmpty
       || isIncomplete && isHeld(group)
     if excuses(.budgetUsedUp, if: isLastOfSeveral || lacksBudget) || awaitsReschedule(group) { return unexplained }
 
@@ -412,6 +411,15 @@ private struct JobGoal {
       $0.start.job == job.id && $0.start.group == group && !history.isValid($0.start.value ?? 0, at: $0.start.time)
     }
     return broken(wasHalted ? .haltNeverEnds : .unsettled, "does not get the new value")
+  }
+
+  /// Whether a system job has failed on a node that takes work, and has not been started there again.
+  private func hasFailedNode(in group: Int) -> Bool {
+    shape.kind == .system
+      && job.allocations(of: group).contains { failed in
+        failed.clientStatus == "failed" && failed.desiredStatus == "run" && view.node(failed.node)?.takesWork == true
+          && !job.live(of: group).contains { $0.node == failed.node }
+      }
   }
 
   /// Whether a run crashed, or did not get healthy, in the time that a new value has to prove itself.
@@ -428,7 +436,7 @@ private struct JobGoal {
     else { return false }
     // An allocation that a bad value has taken down counts for the next value.
     return history.isValid(view.value, at: trial.start.time)
-      && history.isValid(old.start.value ?? 0, at: old.start.time)
+      && history.hasBeenValid(old.start.value ?? 0, by: old.start.time)
       && !old.served(from: end - history.cluster.latency, to: end)
   }
 
@@ -457,7 +465,10 @@ private struct JobGoal {
     else { return false }
 
     return history.views(from: placed, to: view.time).contains {
-      $0.job(job.id).map { $0.count(of: allocation.group) <= allocation.index } ?? false
+      guard let then = $0.job(job.id), then.deployment?.unpromotedGroups.contains(allocation.group) != true else {
+        return false
+      }
+      return then.count(of: allocation.group) <= allocation.index
     }
   }
 
@@ -508,16 +519,11 @@ private struct JobGoal {
       return breakdown.time <= failedAt && failedAt <= deployedAt
     }
     // Rule 4: a node on which an earlier candidate has failed counts.
-    let hadFailedCandidate: Bool = history.allocations.contains { old in
-      let last = old.last
-      guard old.job.id == job.id, last.group == group, last.node == badNode, last.clientStatus == "failed",
-        !last.isOutsideDeployment, last.version > 0, last.version < job.version
-      else { return false }
-
-      return !history.views.contains { view in
-        view.job(job.id)?.deployments.contains { $0.version == last.version && $0.status == "successful" } == true
-      }
+    let lastFailure: AllocationLife? = history.allocations.last { old in
+      old.job.id == job.id && old.last.group == group && old.last.node == badNode && old.last.version < job.version
+        && !old.last.isStandby && old.firstTime { $0.clientStatus == "failed" } ?? Run.never <= deployedAt
     }
+    let hadFailedCandidate: Bool = lastFailure.map { isUnprovenCandidate($0.last) } ?? false
 
     // Where the old version served nowhere, nothing has shown that the node is at fault.
     let hadWorkedElsewhere: Bool = job.allocations(of: group).filter { $0.node != badNode }.contains { old in
@@ -574,6 +580,14 @@ private struct JobGoal {
       return job.health == "healthy" ? broken(.systemJobSkipsNode, "is missing on nodes \(missing)") : nil
     }
     return waiting(despite: missing)
+  }
+
+  private func isUnprovenCandidate(_ allocation: AllocationView) -> Bool {
+    guard !allocation.isOutsideDeployment, allocation.version > 0 else { return false }
+
+    return !history.views.contains { view in
+      view.job(job.id)?.deployments.contains { $0.version == allocation.version && $0.status == "successful" } == true
+    }
   }
 
   /// Once its deployment has succeeded, a system job keeps an earlier version on a node only for a cause.

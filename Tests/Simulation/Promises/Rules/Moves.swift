@@ -61,9 +61,9 @@ extension ClusterHistory {
     let own = standby.job.allocations(of: standby.first.group).filter { $0.index == standby.first.index }
     let fitting = alternatives(to: standby, from: time, to: time)
 
-    let tries = own.count { $0.isStandby && $0.version == standby.first.version }
-    return excuses(.failedElsewhere, if: tries >= mostStandbys)
-      ? fitting.intersection(own.filter(\.isLive).map(\.node)) : fitting
+    let failed = own.filter { $0.isStandby && $0.version == standby.first.version && $0.clientStatus == "failed" }
+    let tried = Set(failed.map(\.node) + [standby.first.node])
+    return tried.count >= mostStandbys ? fitting.intersection(own.filter(\.isLive).map(\.node)) : fitting
   }
 
   /// A move that overlaps takes nothing away, so it waits for no sick instance.

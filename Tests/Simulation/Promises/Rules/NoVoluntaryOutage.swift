@@ -22,7 +22,8 @@ extension ClusterHistory {
     let heard: Milliseconds = wasCutOff(run.start.node, from: decided, to: decided) ? start : decided - cluster.latency
     if excuses(.notYetHeard, if: !run.servedThroughout(from: heard, to: time)) { return nil }
 
-    if excuses(.valueFailed, if: isRevertOfSlowTrial(run, at: time)) { return nil }
+    // That belongs to the same step, for which the budget has been asked. The instance has not been available since.
+    if shape.autoReverts, isRevertOfSlowTrial(run, at: time) { return nil }
 
     // What failed too recently for the servers to know counts as available. What they stopped does not.
     let others: [Run] = runs.filter { other in
