@@ -116,7 +116,7 @@ public struct TemplateTurns {
     if isRepair(allocation) { return true }
 
     // A restart before its first verdict would leave open whether the version or the value has failed.
-    if allocation.awaitsVerdictOfNode, !allocation.mayServe(state), !allocation.isDown(state) { return false }
+    if allocation.isStarting(state) { return false }
 
     return budget.permits(stopping: allocation.id, maxParallel: limit)
   }

@@ -39,7 +39,7 @@ extension StoredAllocation {
   /// Whether it waits for its first verdict. A system job's allocation gets none outside of a deployment.
   var isUntried: Bool { deploymentStatus?.healthy == nil && (job.value.type == .service || !deploymentID.isNone) }
 
-  var awaitsVerdictOfNode: Bool { isUntried && group?.update?.healthCheck != "manual" }
+  private var awaitsVerdictOfNode: Bool { isUntried && group?.update?.healthCheck != "manual" }
 
   var healthyDeadline: Nanoseconds { group?.update?.healthyDeadline ?? .minutes(5) }
 
@@ -64,6 +64,9 @@ extension StoredAllocation {
       return isRetry && deploymentStatus?.healthy == nil
     }
   }
+
+  /// Whether it has neither served nor failed yet, and its node will say which it does.
+  func isStarting(_ state: StateReader) -> Bool { awaitsVerdictOfNode && !mayServe(state) && !isDown(state) }
 
   /// The time decides only where no node will give a verdict. A late verdict means that the failing check is old news too.
   private func hasHadTimeToStart(_ state: StateReader) -> Bool {

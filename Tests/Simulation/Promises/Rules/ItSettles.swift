@@ -304,7 +304,8 @@ private struct JobGoal {
     // A restore can bring back an allocation that had ended.
     let lastAlive = life.changes.last { !$0.view.hasEnded }?.time ?? 0
     let end = life.changes.first { $0.time > lastAlive }?.time ?? view.time
-    return end - life.placedAfter >= limit || history.wasClockWrong(on: life.first.node, from: life.placedAfter, to: end)
+    return end - life.placedAfter >= limit
+      || history.wasClockWrong(on: life.first.node, from: life.placedAfter, to: end)
   }
 
   /// The failed allocations that have no successor yet.

@@ -36,7 +36,7 @@ func account(of changes: Changes) -> String? {
     switch record {
     case .node(let node): "\(node.value.name) \(node.value.status) \(node.value.id.short)"
     case .allocation(let allocation): account(of: allocation.value)
-    case .job(let job): account(ofRollouts: job.value)
+    case .job(_, let job): account(ofRollouts: job)
     case .deployment(let deployment): "deployment of \(deployment.value.jobID) \(deployment.value.status)"
     default: nil
     }
@@ -47,8 +47,8 @@ func account(of changes: Changes) -> String? {
 private func account(ofRollouts job: StoredJob) -> String? {
   let rollouts = job.rollouts.sorted { $0.key < $1.key }.map { name, rollout in
     let proven = rollout.proven.map { "v\($0)" } ?? "nothing"
-    let down = rollout.leftOutNodes.map(\.short) + rollout.downIndexes.map(String.init)
-    return "rollout of \(job.key.id).\(name) from \(proven) to v\(rollout.candidate) without [\(down.joined(separator: " "))]"
+    let down = (rollout.leftOutNodes.map(\.short) + rollout.downIndexes.map(String.init)).joined(separator: " ")
+    return "rollout of \(job.key.id).\(name) from \(proven) to v\(rollout.candidate) without [\(down)]"
   }
   return rollouts.isEmpty ? nil : rollouts.joined(separator: ", ")
 }
