@@ -304,8 +304,11 @@ private struct JobGoal {
     // A restore can bring back an allocation that had ended.
     let lastAlive = life.changes.last { !$0.view.hasEnded }?.time ?? 0
     let end = life.changes.first { $0.time > lastAlive }?.time ?? view.time
-    return end - life.placedAfter >= limit
-      || history.wasClockWrong(on: life.first.node, from: life.placedAfter, to: end)
+    let age = end - life.placedAfter
+
+    let clockSteps = history.steps([.stepClock], from: life.placedAfter, to: end)
+    let error = clockSteps.filter { $0.node == nil || $0.node == life.first.node }.reduce(0) { $0 + abs($1.amount) }
+    return age >= limit || excuses(.wrongClock, if: age + error >= limit)
   }
 
   /// The failed allocations that have no successor yet.
