@@ -396,7 +396,8 @@ private struct JobGoal {
       $0.start.job == job.id && $0.start.group == group && $0.start.value == view.value && hasFailed(trial: $0)
     }
     if excuses(.valueFailed, if: failedTries.contains { !wasDown(before: $0) }) { return unexplained }
-    if !failedTries.isEmpty, job.reason.contains("halted") {
+    // Rule 4 does not hold while the whole group is down.
+    if !failedTries.isEmpty, job.reason.contains("halted"), job.live(of: group).contains(where: serves) {
       return broken(.goodValueHalted, "blames a value for an instance that was down before")
     }
 
