@@ -47,6 +47,13 @@ struct DistinctPlaces {
     for subject in Array(tallies.keys) { tallies[subject]?.add(place, on: node.value) }
   }
 
+  mutating func hold(_ allocations: [StoredAllocation], _ state: StateReader) {
+    for allocation in allocations {
+      guard let node = state.node(allocation.nodeID) else { continue }
+      hold(Place(group: allocation.groupName, index: Int(allocation.nameIndex), node: allocation.nodeID), on: node)
+    }
+  }
+
   /// The rule that closes a place, as metrics name it; nil if it is open, or held already.
   mutating func obstacle(to place: Place, on node: Node, under rules: GroupRequirement) -> String? {
     held[place] == nil ? conflict(at: place, on: node, under: rules) : nil

@@ -24,13 +24,11 @@ extension SchedulingRun {
     // One that waits for its replacement keeps the rules of its version, so its place is not free for another instance.
     var places: DistinctPlaces = .init()
     let stayingIDs: Set<Identifier> = Set(staying.map(\.id))
-    for allocation in own where !stayingIDs.contains(allocation.id) && !allocation.isStandby {
-      guard allocation.job.value.hasDistinctRules,
-        case .available = condition(of: allocation.nodeID), let node = state.node(allocation.nodeID)
-      else { continue }
-      places.hold(
-        .init(group: allocation.groupName, index: Int(allocation.nameIndex), node: allocation.nodeID), on: node)
+    let waiting: [StoredAllocation] = own.filter { allocation in
+      guard case .available = condition(of: allocation.nodeID) else { return false }
+      return !stayingIDs.contains(allocation.id) && !allocation.isStandby && allocation.job.value.hasDistinctRules
     }
+    places.hold(waiting, state)
 
     // One whose move is given up in this evaluation has been given no place either.
     let moving: [Identifier] = own.filter { !$0.runs(job) && $0.desiredTransition.migrate == true }.map(\.id)
@@ -49,16 +47,19 @@ extension SchedulingRun {
     let suitability: NodeSuitability = .init(job: job, columns: columns)
     let holders: [StoredAllocation] = allocations.map(\.value).filter { holdsItsNode($0, of: job, suitability) }
 
-    var places: DistinctPlaces = .init()
-    let crowded: Set<Identifier> = places.admit(Self.byClaim(holders), to: job, state)
-
-    // On a node that the new version excludes, its own version's rules hold until the rollout has stopped it.
-    for old in allocations.lazy.map(\.value) where old.awaitsRollout(of: job) && old.isKeptApart {
-      guard old.desiredTransition.migrate != true || awaitsRestart(old), job.group(named: old.groupName)?.count != 0,
-        case .available = condition(of: old.nodeID), let node = state.node(old.nodeID)
-      else { continue }
-      places.hold(.init(group: old.groupName, index: Int(old.nameIndex), node: old.nodeID), on: node)
+    // On a node that the new version excludes, an allocation's own rules hold until the rollout has stopped it.
+    let outdated: [StoredAllocation] = allocations.map(\.value).filter { old in
+      guard old.awaitsRollout(of: job), old.isKeptApart, job.group(named: old.groupName)?.count != 0,
+        case .available = condition(of: old.nodeID)
+      else { return false }
+      return old.desiredTransition.migrate != true || awaitsRestart(old)
     }
+    let holderIDs = Set(holders.map(\.id))
+
+    var places: DistinctPlaces = .init()
+    places.hold(outdated.filter { $0.hasDistinctProperty && !holderIDs.contains($0.id) }, state)
+    let crowded: Set<Identifier> = places.admit(Self.byClaim(holders), to: job, state)
+    places.hold(outdated, state)
 
     distinctPlaces = places
     return crowded
@@ -92,8 +93,8 @@ extension SchedulingRun {
       let isLeaving: Bool = allocation.isTerminal || isExtra
 
       // One that is refused runs on for a while, and the rules of its own version would be broken meanwhile.
-      let hasOwnRules: Bool = allocation.isKeptApart
-      return (isLeaving ? 1 : 0, hasOwnRules ? 0 : 1, allocation.nameIndex, allocation.groupIndex, allocation.id)
+      let ownRules: Int = allocation.hasDistinctProperty ? 0 : allocation.isKeptApart ? 1 : 2
+      return (isLeaving ? 1 : 0, ownRules, allocation.nameIndex, allocation.groupIndex, allocation.id)
     }
     return allocations.map { (rank($0), $0) }.sorted { $0.0 < $1.0 }.map(\.1)
   }

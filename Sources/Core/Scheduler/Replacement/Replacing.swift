@@ -266,4 +266,8 @@ extension GroupRequirement {
 
 extension StoredAllocation {
   var isKeptApart: Bool { group.map { GroupRequirement(job: job.value, group: $0).keepsApart } ?? false }
+
+  var hasDistinctProperty: Bool {
+    group.map { !GroupRequirement(job: job.value, group: $0).distinctProperties.isEmpty } ?? false
+  }
 }
