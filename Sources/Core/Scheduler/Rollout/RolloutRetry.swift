@@ -11,6 +11,9 @@ extension StateReader {
     // The image or the variable that was missing may be there now.
     if deployment.hasFailedToPrepare { return true }
 
+    // So may the capacity. A failure without an allocation is that of a group that found no place.
+    if !deployment.failures.isEmpty, deployment.failures.allSatisfy(\.allocationID.isNone) { return true }
+
     // Rule 4: a drain releases a rollout from a bad node. The failures outlast their allocations, but have only the nodes' names.
     let blamed = Set(deployment.failures.map(\.nodeName))
     guard !blamed.isEmpty, !blamed.contains("") else { return false }
