@@ -119,7 +119,11 @@ extension ClusterHistory {
     {
       return false
     }
-    if shape(of: run).requiresDisk { return true }
+    // Removing `required` from the job is how an operator gives a disk up.
+    let isStillRequired = views(from: new.placedBy, to: time).allSatisfy { view in
+      view.job(new.job.id).map { shape(of: $0).requiresDisk } ?? true
+    }
+    if shape(of: run).requiresDisk, isStillRequired { return true }
     if excuses(.diskLost, if: wasLostOnTheWay(from: old, to: new, by: time)) { return false }
     if run.start.node == writer.start.node { return true }
 
