@@ -190,11 +190,11 @@ package struct DisruptionBudget {
   /// The reason for a refusal.
   package var waitReason: WaitReason { .disruptionBudget(unavailable: unavailable) }
 
-  /// Whether a refused stop waits for an allocation that is available, and whose move has not got under way.
+  /// Whether a refused stop waits for an allocation whose move has been granted, and has not got under way.
   var awaitsMoveWithoutStandby: Bool {
-    guard let awaited = unavailable.flatMap({ members[$0.value.id] }) else { return false }
-    return awaited.role == .leaving && awaited.availability.isAvailable
-      && !prepared.contains(awaited.allocation.value.id)
+    guard let awaited = unavailable?.value, !awaited.isTerminal, !prepared.contains(awaited.id) else { return false }
+    return awaited.desiredTransition.migrate == true && awaited.desiredTransition.prepare == true
+      && awaited.nextAllocation.isNone
   }
 
   /// What a refused stop waits for: an instance that is down rather than one that is on its way up.
