@@ -5,7 +5,7 @@ import State
 
 /// One index of a service's group, or a system job's group on one node.
 struct AuditedInstance: Hashable {
-  private let job: UInt64?
+  let job: UInt64?
   private let name: String
   let node: Identifier?
 

@@ -254,11 +254,20 @@ struct DecisionAudit {
     }
   }
 
-  private func judgeSuccesses(_ updates: [DeploymentStatusChange], _ state: StateReader, _ findings: inout Findings) {
+  private mutating func judgeSuccesses(
+    _ updates: [DeploymentStatusChange], _ state: StateReader, _ findings: inout Findings
+  ) {
     for update in updates where update.status == .successful {
       guard let deployment = state.deployment(update.deployment)?.value,
         let job = state.job(JobKey(deployment.namespace, deployment.jobID))
       else { continue }
+
+      // The version is proven now. A node that was closed meanwhile, and fails with it later, is itself at fault.
+      takenDown = takenDown.filter { instance, _ in
+        let node = instance.node.flatMap(state.node)?.value
+        return instance.job != deployment.jobCreateIndex
+          || node?.schedulingEligibility == .eligible && node?.status == .ready
+      }
 
       let serving = state.allocations(ofJob: job.key).map(\.value).filter {
         $0.job.value.version == deployment.jobVersion && $0.passesChecks(in: state)
