@@ -76,7 +76,12 @@ extension ClusterHistory {
 
         let present = job.allocations(of: group.number).filter { !$0.hasEnded }
         let isSteady = present.count == group.count && present.allSatisfy { $0.isJudged && $0.version == job.version }
-        return isSteady && present.contains { view.node($0.node)?.isDraining == true }
+
+        // A move that has begun uses the budget, also between two tries at preparing it.
+        let hasBegun = job.allocations(of: group.number).contains { standby in
+          standby.isStandby && present.contains { $0.isMoving && $0.index == standby.index }
+        }
+        return isSteady && !hasBegun && present.contains { view.node($0.node)?.isDraining == true }
           && !nodes(fitting: group.number, of: job, in: view).isEmpty
       }
       return waiting.map { "\(job.id).\($0.number) may overlap, but its drain waits for the budget" }

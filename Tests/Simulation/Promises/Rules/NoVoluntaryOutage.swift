@@ -168,7 +168,7 @@ extension ClusterHistory {
     let nextView: Milliseconds = views(from: time, to: time).last?.time ?? time
     guard let stopped = old.firstTime({ $0.desiredStatus != "run" }), stopped <= nextView,
       views(from: stopped, to: stopped).contains(where: { $0.node(old.first.node)?.isDraining == true }),
-      !drains(of: old, by: time).isEmpty
+      !drains(of: old, by: auditedStops[old.first.id]?.last ?? time).isEmpty
     else { return false }
 
     let new: AllocationLife? = allocations.last {

@@ -18,6 +18,8 @@ struct SimulatedOperator {
   private var lastAction: Milliseconds
   private var standing: [String: (advice: Advice?, since: Milliseconds)] = [:]
   private var followed: [String: [Advice]] = [:]
+  /// Since when each job has been at a dead end without a break.
+  private var stuckSince: [Substring: Milliseconds] = [:]
 
   init(in world: CombinedWorkload) {
     self.world = world
@@ -53,7 +55,14 @@ struct SimulatedOperator {
 
     let deadEnds = deadEnds
     let isOnProbation = deadEnds.contains { $0.text.contains("replaces allocations that keep failing") }
-    return world.now < lastAction + Self.patience + (isOnProbation ? Self.longestProbation : 0) && !deadEnds.isEmpty
+    let isPatient = world.now < lastAction + Self.patience + (isOnProbation ? Self.longestProbation : 0)
+
+    // A job whose long delay has just ended is starting, and not stuck.
+    let stuck = Set(deadEnds.map { $0.text.prefix { $0 != " " } })
+    stuckSince = Dictionary(uniqueKeysWithValues: stuck.map { ($0, stuckSince[$0] ?? world.now) })
+    let hasLasted = stuckSince.values.contains { world.now >= $0 + Self.repeatTime }
+
+    return !deadEnds.isEmpty && (isPatient || !hasLasted)
   }
 
   private func follow(_ advice: Advice, for job: JobView) {
