@@ -81,8 +81,9 @@ extension SchedulingRun {
       return false
     }
 
-    let instances: [[StoredAllocation]] = Array(
-      Dictionary(grouping: allocations.map(\.value), by: Instance.init).values)
+    // A restart by an operator begins the same run again.
+    let runs: [StoredAllocation] = allocations.map(\.value).filter { $0.stopReason != .migrating }
+    let instances: [[StoredAllocation]] = Array(Dictionary(grouping: runs, by: Instance.init).values)
 
     // A first run that has just been preempted is about to wait.
     let isPreempted: Bool =

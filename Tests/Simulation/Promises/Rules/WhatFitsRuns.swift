@@ -98,11 +98,8 @@ extension ClusterHistory {
     let fitting: [Int] = nodes(fitting: group, of: job, in: view)
 
     // A system job has to return to each node that it ran on, so one of them without capacity makes the reason true.
-    // So has a sysbatch job whose work there was preempted.
     let lacksOwnNode: Bool = visited.contains { node in
-      let last = job.allocations(of: group).filter { $0.node == node }.max { $0.createIndex < $1.createIndex }
-      let hasToReturn = shape(of: job).kind == .system || last?.desiredStatus == "evict" && last?.hasSucceeded == false
-      return hasToReturn && !fitting.contains(node) && view.node(node)?.takesWork == true
+      shape(of: job).kind == .system && !fitting.contains(node) && view.node(node)?.takesWork == true
         && !job.live(of: group).contains { $0.node == node }
     }
     return !excuses(.noCapacity, if: lacksOwnNode) && fitting.contains { !visited.contains($0) }
