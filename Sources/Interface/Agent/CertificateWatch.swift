@@ -37,9 +37,10 @@ final class CertificateWatch: Sendable {
   /// For the servers, as a server's gossip tags and as a node's attributes.
   var published: (tags: [String: String], attributes: [String: String]) {
     guard let inUse = state.withLock({ $0.inUse }) else { return ([:], [:]) }
+    let trusted: Int = inUse.trustedCount
     return (
-      CertificateNote.tags(certificate: inUse.note, authority: inUse.authorityNote),
-      CertificateNote.attributes(certificate: inUse.note, authority: inUse.authorityNote)
+      CertificateNote.tags(certificate: inUse.note, authority: inUse.authorityNote, trusted: trusted),
+      CertificateNote.attributes(certificate: inUse.note, authority: inUse.authorityNote, trusted: trusted)
     )
   }
 

@@ -59,6 +59,15 @@ extension TLSFiles {
       CertificateNote(name: (signer ?? authorities[0]).commonName, expiry: authorityExpiry)
     }
 
+    /// The number of CAs in `ca_file`. An intermediate counts as one with the CA above it.
+    var trustedCount: Int {
+      let subjects: Set<String> = Set(authorities.map(\.subject))
+      let topmost: [CertificateSummary] = authorities.filter {
+        $0.issuer == $0.subject || !subjects.contains($0.issuer)
+      }
+      return Set(topmost.map(\.fingerprint)).count
+    }
+
     func concerns(at now: Int) -> [Concern] {
       var all: [Concern] = [
         Concern(option: "cert_file", path: certificatePath, expiry, whenEnded: .expired, now: now),

@@ -198,8 +198,12 @@ block "Replace the CA 2"
 again has_reloads 'certificate was replaced' 7
 old_cli() { NOMAD_CLIENT_CERT=old-cli/global-cli-nomad.pem NOMAD_CLIENT_KEY=old-cli/global-cli-nomad-key.pem serai node status; }
 old_cli
+trust_both() { [ "$(serai tls status 2>&1 | sed -n 's/.*more than one CA: //p' | grep -o '[sw][0-9]' | sort | xargs)" = "$1" ]; }
+again trust_both "s1 s2 s3 w1"
 block "Replace the CA 3"
 again has_reloads 'trusted CAs have changed' 8
+no_note() { local said && said=$(serai tls status 2>&1) && [[ $said != *"more than one CA"* ]]; }
+again no_note
 fails old_cli 2>refusal.txt
 grep "the CLI's certificate .* is not trusted by the agent" refusal.txt
 all_work

@@ -50,14 +50,16 @@ public struct CertificateNote: Sendable, Equatable {
     Timestamp(nanoseconds: Int64(max(1, min(seconds, 9_000_000_000))) * 1_000_000_000)
   }
 
-  /// A server's gossip tags for its certificate and its CA.
-  public static func tags(certificate: CertificateNote, authority: CertificateNote) -> [String: String] {
-    ["tls_cert": certificate.text, "tls_ca": authority.text]
+  /// A server's gossip tags for its certificate, its CA and the number of CAs that it trusts.
+  public static func tags(certificate: CertificateNote, authority: CertificateNote, trusted: Int) -> [String: String] {
+    ["tls_cert": certificate.text, "tls_ca": authority.text, "tls_trusted": "\(trusted)"]
   }
 
   /// The same as a node's attributes.
-  public static func attributes(certificate: CertificateNote, authority: CertificateNote) -> [String: String] {
-    ["unique.tls.cert": certificate.text, "unique.tls.ca": authority.text]
+  public static func attributes(
+    certificate: CertificateNote, authority: CertificateNote, trusted: Int
+  ) -> [String: String] {
+    ["unique.tls.cert": certificate.text, "unique.tls.ca": authority.text, "unique.tls.trusted": "\(trusted)"]
   }
 }
 
@@ -76,6 +78,8 @@ public struct ClusterCertificate: Record {
   public var fix: String = ""
   /// The name of an agent's CA.
   var issuer: String = ""
+  /// The number of CAs that an agent trusts; 0 for an agent before 0.5.
+  var trustedAuthorities: Int = 0
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -92,7 +96,10 @@ public struct ClusterCertificate: Record {
     var authorities: Set<String> = []
     /// By the name and the certificate of an agent that may be a client too.
     var places: [[String?]: Int] = [:]
-    func add(_ kind: String, _ name: String, _ own: String?, _ authority: String?, node: Identifier, isGone: Bool) {
+    func add(
+      _ kind: String, _ name: String, _ own: String?, _ authority: String?, trusted: String?, node: Identifier,
+      isGone: Bool
+    ) {
       guard let note = CertificateNote(own), !isGone || note.expiry.status(at: now) == .expired else { return }
       if kind == "client", let place = places.removeValue(forKey: [name, own]) {
         all[place].nodeID = node
@@ -101,18 +108,21 @@ public struct ClusterCertificate: Record {
       if kind == "server" { places[[name, own]] = all.count }
       all.append(Self(kind, name, note, node: node, now: now))
       all[all.count - 1].issuer = CertificateNote(authority)?.name ?? ""
+      all[all.count - 1].trustedAuthorities = trusted.flatMap { Int($0) } ?? 0
       guard !isGone, let authority, authorities.insert(authority).inserted, let signer = CertificateNote(authority)
       else { return }
       all.append(Self("ca", signer.name, signer, now: now))
     }
     for server in servers where server.status != "left" {
       let name: String = String(server.name.dropLast((server.tags["region"] ?? "").count + 1))
-      add("server", name, server.tags["tls_cert"], server.tags["tls_ca"], node: .none, isGone: server.status != "alive")
+      add(
+        "server", name, server.tags["tls_cert"], server.tags["tls_ca"], trusted: server.tags["tls_trusted"],
+        node: .none, isGone: server.status != "alive")
     }
     for node in nodes {
       add(
-        "client", node.name, node.attributes["unique.tls.cert"], node.attributes["unique.tls.ca"], node: node.id,
-        isGone: node.status == .down)
+        "client", node.name, node.attributes["unique.tls.cert"], node.attributes["unique.tls.ca"],
+        trusted: node.attributes["unique.tls.trusted"], node: node.id, isGone: node.status == .down)
     }
     return all.sorted { ($0.notAfter, $0.kind, $0.name) < ($1.notAfter, $1.kind, $1.name) }
   }
@@ -126,5 +136,6 @@ public struct ClusterCertificate: Record {
     v.field(5, "Expiring", &isExpiring)
     v.field(6, "Fix", &fix)
     v.field(7, "Issuer", &issuer)
+    v.field(8, "TrustedCAs", &trustedAuthorities)
   }
 }

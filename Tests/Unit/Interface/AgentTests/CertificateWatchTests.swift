@@ -44,6 +44,22 @@ import Testing
     #expect(flaws.map { $0.fix.contains("clientAuth") } == (isClient ? [] : [true]))
   }
 
+  @Test func anAgentPublishesHowManyCAsItTrusts() throws {
+    let old = try CertificateAndKey.authority(CertificateSubject(commonName: "old", days: 400, now: Self.start))
+    let new = try CertificateAndKey.authority(CertificateSubject(commonName: "new", days: 400, now: Self.start))
+    let subject = CertificateSubject(commonName: "agent", days: 100, now: Self.start)
+    let own = try new.issue(subject, isServer: true, isClient: true)
+    let watch = CertificateWatch(logger: Logger(module: "agent", level: .info, sink: Lines())) { Self.start }
+
+    // The last bundle has a certificate and its issuer, as one with an intermediate does.
+    for (bundle, count) in [([old, new], "2"), ([new], "1"), ([new, new], "1"), ([own, new], "1")] {
+      let trusted = bundle.flatMap(\.certificate)
+      watch.watch(try TLSFiles.Contents(AgentConfiguration(), certificate: own.certificate, authority: trusted))
+      #expect(watch.published.tags["tls_trusted"] == count)
+      #expect(watch.published.attributes["unique.tls.trusted"] == count)
+    }
+  }
+
   @Test func itWarnsDailyInTheLastMonthAndSaysWhatAReloadDid() throws {
     let authority = try CertificateAndKey.authority(CertificateSubject(commonName: "ca", days: 400, now: Self.start))
     let (lines, now) = (Lines(), Locked(Self.start))

@@ -122,6 +122,7 @@ private struct AuthorityReplacement {
       "Step 3 of 3: the CA files no longer hold \"\(old.commonName)\".", folder.installation(on: folder.machines),
       "Copy \(folder.commandLine.authority) to whatever else trusts the cluster. Open connections stay open:\n"
         + "if a key was stolen, also restart the agents one after another.",
+      "Then `serai tls status` names the agents that still trust both CAs.",
     ]
   }
 

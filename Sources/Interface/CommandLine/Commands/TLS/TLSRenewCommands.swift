@@ -85,10 +85,7 @@ let tlsStatus = Command(
   let agents: [JSONValue] = all.filter { $0["Issuer"]?.stringValue?.isEmpty == false }
   let byIssuer: [String: [JSONValue]] = Dictionary(grouping: agents) { $0["Issuer"]?.stringValue ?? "" }
   if byIssuer.count > 1 {
-    let lines: [String] = byIssuer.sorted { $0.key < $1.key }.map { issuer, holders in
-      "  \(issuer): " + holders.prefix(10).compactMap { $0["Name"]?.stringValue }.joined(separator: ", ")
-        + (holders.count > 10 ? " and \(holders.count - 10) more" : "")
-    }
+    let lines: [String] = byIssuer.sorted { $0.key < $1.key }.map { "  \($0.key): \(firstNames(of: $0.value))" }
     invocation.terminal.printError(
       Printed(
         lines:
@@ -96,7 +93,24 @@ let tlsStatus = Command(
           + "current files: an agent with those of a dropped CA is cut off at its next connection.\n"
           + lines.joined(separator: "\n")))
   }
+
+  // Nothing else shows that an agent has missed the last step of a replacement, and still admits a stolen key.
+  let trustingSeveral: [JSONValue] = agents.filter { $0["TrustedCAs"]?.integer(in: 2...1_000_000) != nil }
+  if !trustingSeveral.isEmpty {
+    let lines: [String] = [
+      "Note: these agents trust more than one CA: \(firstNames(of: trustingSeveral)).",
+      "If you have dropped a CA, they still admit its certificates: install the current files, reload",
+      "these agents, and look for a failed reload in their logs.",
+    ]
+    invocation.terminal.printError(Printed(lines: lines.joined(separator: "\n")))
+  }
   return status
+}
+
+private func firstNames(of agents: [JSONValue]) -> String {
+  let mostShown: Int = 10
+  let shown: String = agents.prefix(mostShown).compactMap { $0["Name"]?.stringValue }.joined(separator: ", ")
+  return agents.count > mostShown ? "\(shown) and \(agents.count - mostShown) more" : shown
 }
 
 extension ClusterFolder {
