@@ -30,6 +30,10 @@ final class PeerLinks: Sendable {
     /// Streams of other servers that take messages to them too.
     var returning: [ServerID: RPCStream] = [:]
     var isClosed = false
+
+    func address(of server: ServerID) -> String? {
+      pool.values.first { !$0.id.isNone && ServerID($0.id) == server }?.rpcAddress ?? members[server]
+    }
   }
 
   /// How long a server may take to answer a connection.
@@ -81,6 +85,7 @@ final class PeerLinks: Sendable {
     }
     // Those who were removed are told of it by the last messages: let these go first.
     for link in gone.values { link.closeLater() }
+    closeLinksOfMovedServers()
   }
 
   /// What gossip learned of another server.
@@ -107,6 +112,18 @@ final class PeerLinks: Sendable {
       else { return }
       contents.gone[ServerID(former.id)] = former
     }
+    closeLinksOfMovedServers()
+  }
+
+  /// Another server may answer at a server's old address, as when two restart and swap their addresses. A connection there
+  /// would never break, and that server would drop every message. The next message or call makes a link to the new address.
+  private func closeLinksOfMovedServers() {
+    let outdated = contents.withLock { contents in
+      let outdated = contents.links.filter { $0.value.address != contents.address(of: $0.key) }
+      for server in outdated.keys { contents.links[server] = nil }
+      return outdated
+    }
+    for link in outdated.values { link.close() }
   }
 
   /// The other servers that gossip knows, by name.
@@ -128,11 +145,7 @@ final class PeerLinks: Sendable {
   }
 
   /// Where a server is reached now.
-  func address(of server: ServerID) -> String? {
-    contents.withLock { contents in
-      contents.pool.values.first { !$0.id.isNone && ServerID($0.id) == server }?.rpcAddress ?? contents.members[server]
-    }
-  }
+  func address(of server: ServerID) -> String? { contents.withLock { $0.address(of: server) } }
 
   /// What the leader's care for the members goes by.
   func autopilotServers() -> [AutopilotServer] {
@@ -232,31 +245,29 @@ final class PeerLinks: Sendable {
   }
 
   private func link(to server: ServerID) -> PeerLink? {
-    let (known, endpoint, inbox) = contents.withLock { contents in
-      (contents.links[server], contents.isClosed ? nil : contents.endpoint, contents.inbox)
-    }
-    if let known { return known }
-    guard let endpoint, let inbox else { return nil }
-    let made = PeerLink(
-      server: server, endpoint: endpoint, inbox: inbox, logger: logger,
-      address: { [weak self] in self?.address(of: server) },
-      returning: { [weak self] in self?.contents.withLock { $0.returning[server] } },
-      lost: { [weak self] in self?.lost.action?(server) })
-    let kept = contents.withLock { contents -> PeerLink? in
-      if let first = contents.links[server] { return first }
-      if contents.isClosed { return nil }
+    // It is made under the lock, so that no change of the address can pass unnoticed.
+    let (link, isNew) = contents.withLock { contents -> (PeerLink?, Bool) in
+      if let known = contents.links[server] { return (known, false) }
+      guard !contents.isClosed, let endpoint = contents.endpoint, let inbox = contents.inbox else {
+        return (nil, false)
+      }
+
+      let made = PeerLink(
+        server: server, endpoint: endpoint, inbox: inbox, logger: logger, address: contents.address(of: server),
+        returning: { [weak self] in self?.contents.withLock { $0.returning[server] } },
+        lost: { [weak self] in self?.lost.action?(server) })
       contents.links[server] = made
-      return made
+      return (made, true)
     }
-    if kept === made { made.start() } else { made.close() }
-    return kept
+    if isNew { link?.start() }
+    return link
   }
 
   /// Told when the way to a server broke.
   let lost = Callback<@Sendable (ServerID) -> Void>()
 }
 
-/// The way to one server.
+/// The way to one server at one address.
 private final class PeerLink: Sendable {
   /// Messages that wait for the way; older ones are dropped for newer ones, which the consensus is made for.
   static let waitingMessages = 2048
@@ -267,7 +278,8 @@ private final class PeerLink: Sendable {
   private let endpoint: RPCEndpoint
   private let inbox: CoreInbox
   private let logger: Logger
-  private let address: @Sendable () -> String?
+  /// Nil if none is known, which leaves only the other server's stream.
+  let address: String?
   /// The other server's stream, which is used instead of an own one while it is there.
   private let returning: @Sendable () -> RPCStream?
   private let lost: @Sendable () -> Void
@@ -294,7 +306,7 @@ private final class PeerLink: Sendable {
 
   init(
     server: ServerID, endpoint: RPCEndpoint, inbox: CoreInbox, logger: Logger,
-    address: @escaping @Sendable () -> String?, returning: @escaping @Sendable () -> RPCStream?,
+    address: String?, returning: @escaping @Sendable () -> RPCStream?,
     lost: @escaping @Sendable () -> Void
   ) {
     self.server = server
@@ -355,7 +367,7 @@ private final class PeerLink: Sendable {
       if let returning = returning(), (try? await returning.write(frame)) != nil { continue }
       do {
         if stream == nil {
-          guard let address = address() else { throw RPCError(.unavailable, "no address is known") }
+          guard let address else { throw RPCError(.unavailable, "no address is known") }
           let connection = try await endpoint.connect(to: address, timeout: PeerLinks.connectTimeout)
           stream = try await connection.openStream(method: ServerRPC.consensus, body: ServerRPC.twoWay)
           stream?.takeMessages(into: inbox)
@@ -416,7 +428,7 @@ private final class PeerLink: Sendable {
     if let open = calls.withLock({ $0.connection }), !open.isClosed { return .success(open) }
 
     do throws(RPCError) {
-      guard let address = address() else { throw RPCError(.unavailable, "no address of server \(server) is known") }
+      guard let address else { throw RPCError(.unavailable, "no address of server \(server) is known") }
       let made: RPCConnection = try await endpoint.connect(to: address, timeout: timeout)
       calls.withLock { $0.connection = made }
       return .success(made)

@@ -109,7 +109,8 @@ import Transport
     }
 
     /// Sends messages until the other server has one.
-    func reaches(_ other: Side) async throws -> Bool {
+    /// - Parameter receiver: the server that gets them instead.
+    func reaches(_ other: Side, at receiver: Side? = nil) async throws -> Bool {
       let message = Message(
         from: id, to: other.id, term: 1, incarnation: Incarnation(count: 1, bits: 1), body: .readIndex(id: id.rawValue))
       let deadline = ContinuousClock.now + .seconds(30)
@@ -117,7 +118,7 @@ import Transport
         links.send([message])
         // It is on its way; looking all the time would only take the processor from it.
         try await Task.sleep(for: .milliseconds(5))
-        for case .message(message) in other.inbox.takeInputs() { return true }
+        for case .message(message) in (receiver ?? other).inbox.takeInputs() { return true }
       }
       return false
     }
@@ -145,6 +146,29 @@ import Transport
     }
     await follower.close()
     await leader.close()
+  }
+
+  @Test(arguments: [true, false]) func aServerIsReachedAfterAnotherHasTakenItsAddress(gossipTells: Bool) async throws {
+    let sender = try Side(1, isNew: true)
+    let moved = try Side(2, isNew: true)
+    let other = try Side(3, isNew: true)
+    sender.links.setMembers([moved.id: other.address])
+    #expect(try await sender.reaches(moved, at: other))
+    let misdirected = try await sender.links.connection(to: moved.id, timeout: .seconds(30))
+
+    if gossipTells {
+      var member = Self.server(2)
+      member.rpcAddress = moved.address
+      sender.links.apply(.joined(member))
+    } else {
+      sender.links.setMembers([moved.id: moved.address])
+    }
+
+    #expect(try await sender.reaches(moved))
+    let connection = try await sender.links.connection(to: moved.id, timeout: .seconds(30))
+    #expect(misdirected.peer?.name == "s3.global")
+    #expect(connection.peer?.name == "s2.global")
+    for side in [sender, moved, other] { await side.close() }
   }
 
   @Test(arguments: [true, false]) func messagesGoBackOnTheWayThatTheyCome(isNew: Bool) async throws {
