@@ -70,10 +70,11 @@ public final class Replication: Subsystem {
   func keepReplicating() async {
     let logger: Logger = logger.named("replication", ["authoritative_region": authoritativeRegion])
     var index: UInt64 = 0
+    var previous: ReplicationAnswer?
     while !Task.isCancelled {
       let before: ReplicationStatus = replication.withLock { $0 }
       do {
-        index = try await replicate(after: index)
+        index = try await replicate(after: index, previous: &previous)
         if before.index == 0 || !before.problem.isEmpty { logger.info("replicating from the authoritative region") }
       } catch {
         if Task.isCancelled { break }
@@ -83,6 +84,7 @@ public final class Replication: Subsystem {
         }
         publish(ReplicationStatus(index: before.index, problem: problem))
         index = 0
+        previous = nil
         // Keeps a region that fails at once from being asked in a tight loop.
         await sleep(for: .milliseconds(500))
       }
@@ -97,8 +99,9 @@ public final class Replication: Subsystem {
   }
 
   /// One round: asks what differs, and writes that.
+  /// - Parameter previous: the last complete answer, which this updates.
   /// - Returns: the index to wait from, or 0 to ask again at once.
-  private func replicate(after index: UInt64) async throws -> UInt64 {
+  private func replicate(after index: UInt64, previous: inout ReplicationAnswer?) async throws -> UInt64 {
     var request = ReplicationRequest()
     (request.token, request.includesACLs) = (replicationToken.withLock { $0 }, configuration.acl.isEnabled)
     request.digests = ReplicaContents(reader, includingACLs: request.includesACLs).digests
@@ -107,8 +110,10 @@ public final class Replication: Subsystem {
       region: authoritativeRegion, RegionRPC.replicate, request,
       timeout: .nanoseconds(Self.replicationWait.count) + Self.requestTimeout * 2)
     let state: StateReader = reader
-    let change = ReplicaContents(state, includingACLs: request.includesACLs).change(after: answer, in: state)
+    let own = ReplicaContents(state, includingACLs: request.includesACLs)
+    let change = own.change(after: answer, previous: previous, in: state)
     if let change { _ = try await core.propose(.replication(change)) }
+    if !answer.isPartial { previous = answer }
     publish(ReplicationStatus(index: answer.isPartial ? replication.withLock { $0.index } : answer.index))
     return change == nil ? max(answer.index, 1) : 0
   }
@@ -139,6 +144,7 @@ public final class Replication: Subsystem {
     let state: StateReader = reader
     var answer = ReplicaContents(state, includingACLs: request.includesACLs).answer(to: request.digests)
     answer.index = state.index
+    answer.restoredAt = state.restoredAt
     return answer
   }
 

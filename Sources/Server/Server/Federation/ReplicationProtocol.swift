@@ -1,6 +1,6 @@
 // How a region learns what differs in the authoritative one. It sends a digest of each record that it has, and gets the records
-// that it lacks and the digests that are obsolete. Neither side remembers anything, so a restored snapshot or a long outage
-// needs no special case.
+// that it lacks and the digests that are obsolete. Neither side stores anything, so a restored snapshot or a long outage
+// needs no special case. Only a removal that purges jobs takes more: see `ReplicationAnswer.deletions(since:)`.
 
 internal import Codec
 internal import Model
@@ -31,12 +31,24 @@ struct ReplicationAnswer: Record {
   var isPartial: Bool = false
   /// The index of the state that was compared.
   var index: UInt64 = 0
+  /// That state's `restoredAt`. Release 0.4 does not send it.
+  var restoredAt: UInt64 = 0
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Missing", &missing)
     v.field(2, "Obsolete", &obsolete)
     v.field(3, "IsPartial", &isPartial)
     v.field(4, "Index", &index)
+    v.field(5, "RestoredAt", &restoredAt)
+  }
+
+  /// Returns the obsolete digests whose records somebody has just deleted or changed.
+  ///
+  /// A record is also obsolete if the authoritative region has lost it in a restore or with its servers' data, or never had it.
+  /// - Parameter previous: the last complete answer; nil if a request has failed since.
+  func deletions(since previous: ReplicationAnswer?) -> Set<Bits64> {
+    guard let previous, previous.restoredAt == restoredAt, previous.index <= index else { return [] }
+    return Set(obsolete).subtracting(previous.obsolete)
   }
 }
 
@@ -47,6 +59,7 @@ struct ReplicaContents {
   ]
   /// The bytes of records in one answer and in one log entry, beyond the first record.
   static let batchBytes: Int = 256 << 10
+  private static let namespaceKind: UInt64 = 1
 
   /// One record of any kind.
   private struct Entry {
@@ -93,7 +106,7 @@ struct ReplicaContents {
       }
     }
     add(\.quotas, kind: 8)
-    add(\.namespaces, kind: 1)
+    add(\.namespaces, kind: Self.namespaceKind)
     add(\.nodePools, kind: 2)
     add(\.policies, kind: 3)
     add(\.roles, kind: 4)
@@ -114,8 +127,12 @@ struct ReplicaContents {
   }
 
   /// In a replicating region: the entry that follows from an answer; nil if nothing can be done.
-  /// - Parameter state: the state that these contents are of.
-  func change(after answer: ReplicationAnswer, in state: StateReader) -> ReplicationChange? {
+  /// - Parameters:
+  ///   - previous: as for `ReplicationAnswer.deletions(since:)`.
+  ///   - state: the state that these contents are of.
+  func change(after answer: ReplicationAnswer, previous: ReplicationAnswer?, in state: StateReader)
+    -> ReplicationChange?
+  {
     let given: [Entry] = ReplicaContents(answer.missing).entries
     let (own, obsolete, replaced) = (Set(digests), Set(answer.obsolete), Set(given.map(\.key)))
     var change = ReplicationChange()
@@ -124,6 +141,13 @@ struct ReplicaContents {
     change.removals =
       Self.batch(of: entries.filter { obsolete.contains($0.digest) && !replaced.contains($0.key) }).records
     change.removals.namespaces.removeAll { state.obstacle(toDeletingNamespace: $0.name) != nil }
+    // A namespace takes its stopped jobs along, which no restore of the authoritative region would bring back.
+    let deletions = answer.deletions(since: previous)
+    let deleted = Set(entries.filter { deletions.contains($0.digest) }.map(\.key))
+    change.removals.namespaces.removeAll { namespace in
+      let wasDeleted = deleted.contains(Entry.Key(kind: Self.namespaceKind, name: namespace.key))
+      return !wasDeleted && !state.jobs(inNamespace: namespace.name).isEmpty
+    }
     change.removals.nodePools.removeAll { state.obstacle(toDeletingNodePool: $0.name) != nil }
     // A namespace that stays keeps its limits. The quota goes in the round after its last namespace.
     change.removals.quotas.removeAll { quota in state.namespaces.contains { $0.value.value.quota == quota.name } }

@@ -80,10 +80,8 @@ import Testing
     for round in 0..<100 {
       let own = ReplicaContents(copy.reader, includingACLs: true)
       let sent = Binary.encode(ReplicaContents(source.reader, includingACLs: true).answer(to: own.digests))
-      guard let change = own.change(after: try Binary.decode(ReplicationAnswer.self, from: sent), in: copy.reader)
-      else {
-        return round
-      }
+      let answer = try Binary.decode(ReplicationAnswer.self, from: sent)
+      guard let change = own.change(after: answer, previous: nil, in: copy.reader) else { return round }
       try apply(.replication(change), to: &copy)
       each(copy)
     }
@@ -130,6 +128,43 @@ import Testing
 
     #expect(try replicate(State(), into: &copy) == 2)
     #expect(copy.reader.quotas.isEmpty)
+  }
+
+  @Test func onlyADeletionRemovesANamespaceWithStoppedJobs() throws {
+    var upsert = NamespaceUpsert()
+    upsert.namespaces = [Namespace()]
+    upsert.namespaces[0].name = "shop"
+    var registration = JobRegistration()
+    registration.job.id = "web"
+    registration.job.namespace = "shop"
+    var stop = JobDeregistration()
+    stop.namespace = "shop"
+    stop.jobID = "web"
+    var copy = State()
+    try apply(.namespaceUpsert(upsert), to: &copy)
+    try apply(.jobRegistration(registration), to: &copy)
+    try apply(.jobDeregistration(stop), to: &copy)
+    try #require(copy.reader.obstacle(toDeletingNamespace: "shop") == nil)
+
+    let own = ReplicaContents(copy.reader, includingACLs: true)
+    func answer(of source: State, index: UInt64, restoredAt: UInt64 = 0) -> ReplicationAnswer {
+      var answer = ReplicaContents(source.reader, includingACLs: true).answer(to: own.digests)
+      answer.index = index
+      answer.restoredAt = restoredAt
+      return answer
+    }
+    func removes(_ answer: ReplicationAnswer, after previous: ReplicationAnswer?) -> Bool {
+      own.change(after: answer, previous: previous, in: copy.reader)?.removals.namespaces.map(\.name) == ["shop"]
+    }
+
+    let present = answer(of: copy, index: 10)
+    let absent = answer(of: State(), index: 11)
+    #expect(removes(absent, after: present))
+
+    #expect(!removes(absent, after: nil), "the regions have just found each other")
+    #expect(!removes(answer(of: State(), index: 2), after: present), "the servers have lost their data")
+    #expect(!removes(answer(of: State(), index: 11, restoredAt: 11), after: present), "a snapshot was restored")
+    #expect(!removes(answer(of: State(), index: 12), after: absent), "it was absent before")
   }
 
   @Test func aNamespaceStaysWhileItIsInUse() throws {
