@@ -135,7 +135,8 @@ public struct Joining: Subsystem {
     else { return }
     logger.error(
       "another server is running with a copy of this server's data directory and so has the same identity: "
-        + "stop the copy, delete <data_dir>/server there (the rest may hold volumes) and restart both",
+        + "stop the copy, delete <data_dir>/server there (the rest may hold volumes) and restart both. If the "
+        + "original then logs that its disk is older than what it acknowledged, it has to rejoin as a new server too",
       ["name": member.name, "address": member.rpcAddress])
   }
 
