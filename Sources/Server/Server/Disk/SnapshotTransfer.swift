@@ -24,7 +24,14 @@ extension ServerDisk {
       guard let position = SnapshotFormat.position(inHeader: file) else {
         throw ServerError(.invalid, "this is not a snapshot: `serai operator snapshot save` makes one")
       }
-      try Files.replace(copy.path, with: file, permissions: 0o600)
+      do throws(SystemError) {
+        try Files.replace(copy.path, with: file, permissions: 0o600)
+      } catch {
+        throw ServerError(
+          .unavailable,
+          "the leader failed to store the snapshot in \(Files.parent(of: copy.path)) (\(error)): free space there, or "
+            + "choose another leader with `serai operator raft transfer-leadership`")
+      }
 
       let contents: SnapshotFile.Contents
       do {
