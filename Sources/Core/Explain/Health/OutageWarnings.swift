@@ -26,7 +26,7 @@ extension Job {
 }
 
 extension StoredJob {
-  /// Returns a warning if a lower count stops a healthy instance and keeps a sick one.
+  /// Returns a warning if a lower count stops a healthy instance and keeps one that is sick or still starting.
   package func warning(aboutScaling name: String, to count: Int, _ state: StateReader) -> String? {
     guard spec.value.type == .service, count > 0, count < spec.value.group(named: name)?.count ?? 1 else { return nil }
 
@@ -37,14 +37,18 @@ extension StoredJob {
     }
 
     let stopsHealthy = byIndex.dropFirst(count).joined().contains { $0.passes(in: state) }
-    let sick = byIndex.prefix(count).first { copies in
+    let notPassing = byIndex.prefix(count).filter { copies in !copies.contains { $0.passes(in: state) } }
+    let sick = notPassing.first { copies in
       copies.allSatisfy { AllocationHealth($0, state).problem?.severity == .fault }
     }
-    guard stopsHealthy, let kept = sick?.first else { return nil }
+    guard stopsHealthy, let kept = (sick ?? notPassing.first)?.first else { return nil }
 
-    return "group \"\(name)\": a lower count stops the highest indexes, so it stops a healthy instance and keeps "
-      + "allocation \(kept.id.description.prefix(8)), which is not healthy. Replace that one with "
-      + "`serai alloc stop \(commandTarget(String(kept.id.description.prefix(8)), in: key.namespace))`"
+    let id = String(kept.id.description.prefix(8))
+    let lead =
+      "group \"\(name)\": a lower count stops the highest indexes, so it stops a healthy instance and keeps "
+      + "allocation \(id), which is not healthy"
+    if sick == nil { return lead + " yet" }
+    return lead + ". Replace that one with `serai alloc stop \(commandTarget(id, in: key.namespace))`"
   }
 
   private func warning(

@@ -224,8 +224,9 @@ struct ScalingControlLoopTests {
     #expect(try cluster.evaluate(&autoscaler, .values([3]), pool: status) == ["purge"])
   }
 
-  @Test(arguments: [(0, "waiting"), (1, "scaled")] as [(UInt32, String)])
-  mutating func aGroupDoesNotShrinkOntoASickInstance(sick: UInt32, status: String) throws {
+  @Test(arguments: [(0, "waiting"), (1, "scaled")] as [(UInt32, String)], [TaskRunState.dead, .pending])
+  mutating func aGroupDoesNotShrinkOntoASickOrStartingInstance(expected: (UInt32, String), state: TaskRunState) throws {
+    let (sick, status) = expected
     try cluster.add(node: "a")
     var job = scaledJob(check("pass-through"))
     job.resources = "cpu = 100\nmemory = 100"
@@ -234,8 +235,8 @@ struct ScalingControlLoopTests {
     var reports = AllocationClientUpdates()
     for allocation in cluster.state.reader.allocations(ofJob: JobKey("default", job.id)).map(\.value) {
       var task = TaskState()
-      task.failed = allocation.nameIndex == sick
-      task.state = task.failed ? .dead : .running
+      task.state = allocation.nameIndex == sick ? state : .running
+      task.failed = task.state == .dead
       var report = AllocationStatusChange()
       report.id = allocation.id
       report.clientStatus = .running
