@@ -46,8 +46,9 @@ struct StreamReader {
       files = all.filter { $0.number >= cursor.file }
       if let oldest = files.first, oldest.number > cursor.file { skipped = skip(to: oldest.number, in: folder) }
     }
-    // A crash of the host can take the end of a file with it.
-    if let size = files.first?.size, size < cursor.offset {
+    // A crash of the host can take the end of a file with it. A deleted file comes back empty when its task restarts.
+    let size = files.first?.size ?? 0
+    if size < cursor.offset {
       cursor.position = max(cursor.position - (cursor.offset - size), 0)
       cursor.offset = size
     }

@@ -164,6 +164,21 @@ extension LogForwarder {
     #expect(bench.lines == ["old", "new"] && forwarder.figures.droppedBytes.isEmpty)
   }
 
+  @Test func aFileThatWasSeenMissingIsReadFromItsStartHoweverLongItIs() throws {
+    let bench = try Bench()
+    try bench.append("old\n")
+    let folder = try FileDescriptor.open(Files.parent(of: bench.path(0)), [.readOnly, .directory])
+    var reader = StreamReader(StreamName(task: "t", isError: false), fileBytes: 100, cursor: Cursor())
+    _ = try reader.look(in: folder, now: 0)
+    _ = reader.discard()
+
+    try Files.remove(bench.path(0))
+    _ = try reader.look(in: folder, now: 1)
+    try bench.append("longer than before\n")
+    _ = try reader.look(in: folder, now: 2)
+    #expect(reader.pendingBytes == 19)
+  }
+
   @Test func aBatchThatIsTooLargeIsSplitAndARefusedOneIsCounted() async throws {
     let bench = try Bench()
     bench.answer { lines in lines.count > 1 ? 413 : lines == ["bad"] ? 400 : 204 }
