@@ -30,8 +30,9 @@ extension SchedulerQuery {
     let nodes: [Node] = filter.nodes(in: reader)
     // More nodes do not help a job that is to run on each.
     let blocked: [StoredJob] = dryRun.queuedJobs.compactMap(reader.job)
-    let example: Node? =
-      Self.example(among: nodes) ?? reader.clusterScaling(policy)?.exampleNode.flatMap { filter.admits($0) ? $0 : nil }
+    // The remembered node was stored before its drain. It serves while no node of the pool takes work.
+    let remembered = reader.clusterScaling(policy)?.exampleNode.flatMap { filter.admits($0) ? [$0] : nil } ?? []
+    let example = Self.example(among: nodes.filter(\.isSchedulable)) ?? Self.example(among: remembered + nodes)
     // Nothing is known of a pool that never had a node; its first one tells.
     let needed: Int =
       example.map { Trial(dryRun: dryRun, example: $0, blocked: blocked).neededNodes() }
@@ -40,9 +41,10 @@ extension SchedulerQuery {
     return .values([Double(max(0, needed - starting) + (includesPool ? count : 0))])
   }
 
-  /// The node that a new one is most like.
+  /// The node that a new one is most like: the newest that takes work. A drained node has lost its CSI plugins.
   static func example(among nodes: [Node]) -> Node? {
-    nodes.filter { $0.status != .initializing }.max { $0.createIndex < $1.createIndex }
+    func rank(_ node: Node) -> (Int, UInt64) { (node.isSchedulable ? 1 : 0, node.createIndex) }
+    return nodes.filter { $0.status != .initializing }.max { rank($0) < rank($1) }
   }
 
   private func lacksNode(anyOf jobs: [StoredJob], _ dryRun: consuming DryRun) -> Bool {

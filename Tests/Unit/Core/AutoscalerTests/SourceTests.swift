@@ -88,6 +88,30 @@ struct ScalingSourceTests {
     #expect(missingNodes(cluster) == .values([3]))
   }
 
+  @Test(arguments: [true, false]) func aDrainedNodeIsNoExampleOfANewOne(hasOtherNode: Bool) throws {
+    var cluster = Cluster()
+    let older = try cluster.add(node: "older")
+    var update = ClusterScalingUpdate()
+    update.policy = "pool"
+    update.exampleNode = hasOtherNode ? nil : cluster.state.reader.node(older)?.value
+    try cluster.apply(.clusterScaling(update))
+
+    // Its lack of a driver stands for the CSI plugin that its drain has stopped.
+    let drained = hasOtherNode ? try cluster.add(node: "newer") : older
+    var registration = NodeRegistration()
+    registration.node = try #require(cluster.state.reader.node(drained)?.value)
+    registration.node.drivers = [:]
+    registration.node.attributes["driver.exec"] = nil
+    try cluster.apply(.nodeRegistration(registration))
+    var drain = NodeDrainUpdate()
+    drain.node = drained
+    drain.strategy = DrainStrategy()
+    try cluster.apply(.nodeDrainUpdate(drain))
+
+    try cluster.run(Jobfile(count: hasOtherNode ? 4 : 2))
+    #expect(missingNodes(cluster, count: hasOtherNode ? 1 : 0) == .values([1]))
+  }
+
   @Test func anEmptyPoolGrowsByWhatItOnceHad() throws {
     var cluster = Cluster()
     var removal = NodeDeregistration()
