@@ -71,11 +71,11 @@ extension Pool {
     return ranked.sorted { $0.rank < $1.rank }.prefix(count).map(\.removal)
   }
 
-  /// How many of the provider's machines have a node that is ready. The others are starting or broken, and run nothing.
+  /// How many of the provider's machines can take work. The others are starting, broken or ineligible.
   func workingMachines(_ status: PoolStatus, _ state: StateReader) -> Int {
     let instances = Set(status.instances)
-    let ready = state.nodes.map(\.value.value).filter { $0.status == .ready }
-    return Set(ready.compactMap { $0.instance(among: instances) }).count
+    let schedulable = state.nodes.map(\.value.value).filter(\.isSchedulable)
+    return Set(schedulable.compactMap { $0.instance(among: instances) }).count
   }
 
   /// The nodes that a policy has drained, whose machines are gone and whose agents have stopped.
@@ -118,6 +118,24 @@ extension Pool {
       if node.status == .initializing, !ignoresInitializingNodes { return "node \(node.name) is initializing" }
       return node.drainStrategy != nil && !ignoresDrainingNodes ? "node \(node.name) is draining" : nil
     }.first
+  }
+}
+
+extension StateReader {
+  /// The services' allocations that have not been stopped on a node.
+  func services(onNode node: Identifier) -> [StoredAllocation] {
+    allocations(onNode: node).map(\.value).filter { !$0.isTerminal && $0.job.value.type == .service }
+  }
+
+  /// A policy that is removing nodes, and whose drains have not begun or still have services to move.
+  ///
+  /// It counts on the free capacity of the other pools, so none of them may shrink meanwhile.
+  var policyMovingServices: String? {
+    clusterScalings.map(\.value.value).first { record in
+      (record.operation?.removals ?? []).contains { removal in
+        node(removal.nodeID)?.value.isSchedulable == true || !services(onNode: removal.nodeID).isEmpty
+      }
+    }?.policy
   }
 }
 

@@ -31,6 +31,10 @@ public struct Policy: Sendable, Equatable {
   var jobModifyIndex: UInt64?
   /// Why a job's policy cannot be followed.
   var problem: String?
+
+  /// The size above which a pool shrinks whatever runs on it, because an operator has written that size down.
+  /// A size that comes from a measurement may be too small.
+  func orderedSize(wanted: Int) -> Int { checks.allSatisfy { $0.query == nil } ? wanted : limits.upperBound }
 }
 
 /// What a policy scales.

@@ -37,7 +37,12 @@ public struct Autoscaler: Sendable {
 
   /// Takes the outcome of a policy's command, and returns its next one; nil when the evaluation is over.
   public mutating func resume(_ policy: String, with outcome: CommandResult, _ situation: Situation) -> Command? {
-    controllers[policy]?.resume(with: outcome, situation)
+    // Only files have policies for pools.
+    var situation = situation
+    situation.isAnotherPoolDeciding = filePolicies.contains {
+      $0.name != policy && controllers[$0.name]?.isDecidingOnPool == true
+    }
+    return controllers[policy]?.resume(with: outcome, situation)
   }
 
   /// Where every policy stands, by name.

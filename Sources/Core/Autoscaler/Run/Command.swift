@@ -49,6 +49,8 @@ public struct Situation: Sendable {
   public let uptime: Nanoseconds
   /// The names of the nodes that are servers too.
   public let servers: Set<String>
+  /// Another policy's decision about a pool is being committed, so `state` may not show it yet.
+  var isAnotherPoolDeciding: Bool = false
 
   /// All of it.
   /// - Parameter members: the names of the servers of all regions, each as `node.region`.

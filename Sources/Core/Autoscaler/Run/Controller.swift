@@ -12,7 +12,7 @@ struct Controller: Sendable {
     case purging(ArraySlice<Identifier>)
     case querying
     /// The scheduler is asked whether the work of the nodes that are to go fits elsewhere.
-    case rehearsing(Decision, RemovalTrial)
+    case rehearsing(Decision, RemovalTrial, since: UInt64)
     /// The decision is being committed; `Report` is what holds if that succeeds.
     case deciding(Report)
     /// An event that changes nothing is being committed.
@@ -44,6 +44,11 @@ struct Controller: Sendable {
   /// For a policy of which only an unfinished operation is left.
   init(retired name: String) {
     policy = Policy(name: name, target: .pool(Pool(provider: "", options: [:], filter: NodeFilter())), limits: 0...0)
+  }
+
+  /// Whether a change of a pool's size is on its way into the log.
+  var isDecidingOnPool: Bool {
+    if case .deciding? = step, case .pool = policy.target { true } else { false }
   }
 
   func isDue(_ situation: Situation) -> Bool {
@@ -107,7 +112,10 @@ struct Controller: Sendable {
     // The next evaluation repeats a purge that has failed.
     case (.purging(let rest)?, _): return purge(rest)
     case (.querying?, .readings(let readings)): return decide(readings, situation)
-    case (.rehearsing(let decision, let trial)?, .pool(let status)): return finish(trial, status, decision, situation)
+    case (.rehearsing(let decision, let trial, let index)?, .pool(let status)):
+      // Another policy may have removed a node that the trial has counted on.
+      if situation.state.clusterScalings.contains(where: { $0.value.value.modifyIndex > index }) { return nil }
+      return finish(trial, status, decision, situation)
     case (.deciding(let decided)?, .done):
       (report, history) = (decided, ValueHistory())
       guard let record = situation.state.clusterScaling(policy.name), record.operation != nil else { return nil }
@@ -190,7 +198,8 @@ struct Controller: Sendable {
       return state.job(name.job)?.warning(aboutScaling: name.group, to: decision.count, state).map { "of \($0)" }
     case .pool(let pool):
       // A deployment may be waiting for the very nodes that would be added.
-      return decision.count < decision.current ? pool.unsettled(state) : nil
+      guard decision.count < decision.current else { return nil }
+      return pool.unsettled(state) ?? state.policyMovingServices.map { "policy \($0) is moving services off its nodes" }
     }
   }
 
@@ -215,20 +224,16 @@ struct Controller: Sendable {
       return wait(decision, because: few, situation)
     }
 
-    // A size that an operator has written down holds whatever runs. One that comes from a measurement may be too small.
-    let isFixed = policy.checks.allSatisfy { $0.query == nil }
-    let orderedSize = isFixed ? decision.count : decision.limits.upperBound
+    let orderedSize = policy.orderedSize(wanted: decision.count)
     let isOrdered = decision.current > orderedSize
     let count = min(decision.current - (isOrdered ? orderedSize : decision.count), surplus)
 
     let first = Array(ranked.prefix(count))
-    let movesServices = first.contains { removal in
-      state.allocations(onNode: removal.nodeID).contains { !$0.value.isTerminal && $0.value.job.value.type == .service }
-    }
+    let movesServices = first.contains { !state.services(onNode: $0.nodeID).isEmpty }
     if isOrdered || !movesServices { return scale(decision, removing: first, situation) }
 
     let trial = RemovalTrial(candidates: Array(ranked.prefix(count + Self.spareCandidates)), count: count)
-    step = .rehearsing(decision, trial)
+    step = .rehearsing(decision, trial, since: state.index)
     return .describe(target, trial: trial)
   }
 
@@ -270,6 +275,9 @@ struct Controller: Sendable {
     if policy.isDryRun {
       return note(Report(.dryRun, "dry run: would scale \(action)", decision, gist: action), situation)
     }
+
+    // Policies with the same interval decide in the same tick. The next evaluation finds the other one's decision in the state.
+    if !removals.isEmpty, situation.isAnotherPoolDeciding { return nil }
 
     let decided = Report(.scaled, "scaling \(action)", decision)
     step = .deciding(decided)

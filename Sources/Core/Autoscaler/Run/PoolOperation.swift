@@ -23,6 +23,8 @@ struct PoolOperation: Sendable {
   /// Nil if the policy is gone, or must not act any more.
   private let pool: Pool?
   private let limits: ClosedRange<Int>
+  /// Whether the pool shrinks whatever runs on it.
+  private let isOrdered: Bool
   private var last: Command?
   /// The provider's answer, kept current with what this attempt has done.
   private(set) var status: PoolStatus?
@@ -37,6 +39,8 @@ struct PoolOperation: Sendable {
   init(_ record: ClusterScaling, policy: Policy?) {
     (self.record, operation, limits) = (record, record.operation ?? ScalingOperation(), policy?.limits ?? 0...0)
     pool = if case .pool(let pool)? = policy?.target, policy?.isDryRun == false { pool } else { nil }
+    let size = Int(clamping: operation.count)
+    isOrdered = size >= (policy?.orderedSize(wanted: size) ?? 0)
     if pool == nil { failure = "the policy was removed, disabled or made a dry run" }
   }
 
@@ -77,6 +81,12 @@ struct PoolOperation: Sendable {
   private mutating func shrink(_ state: StateReader) -> Command? {
     guard let pool else { return release(operation.removals, state) ?? end(failure) }
     func nodes(_ wanted: Progress) -> [NodeRemoval] { operation.removals.filter { progress($0, state) == wanted } }
+
+    // The rehearsal held for the cluster as it was. Since then another job may have taken the capacity, or a node has failed.
+    if failure == nil, !isOrdered, let stranded = strandedService(state) {
+      failure = "\(stranded.name) in namespace \(stranded.jobKey.namespace) has found no other node"
+    }
+
     if failure == nil {
       if let next = nodes(.untouched).first { return drain(next.nodeID, pool) }
       let draining: [String] = nodes(.draining).map(\.instanceID)
@@ -91,13 +101,31 @@ struct PoolOperation: Sendable {
     let removable: NodeRemoval? = left.first {
       progress($0, state) == .drained && !(pool.respectsProtection && status.protectedInstances.contains($0.instanceID))
     }
-    if failure == nil, status.count > limits.lowerBound, let removable {
+    let keepsMin = status.count > limits.lowerBound && pool.workingMachines(status, state) >= limits.lowerBound
+    if failure == nil, keepsMin, let removable {
       return .terminate(pool, instance: removable.instanceID)
     }
     let kept: String = "kept " + left.prefix(20).map(\.instanceID).joined(separator: ", ")
     let why: String =
       failure ?? "the drain was cancelled or left a volume, the machine is protected, or the pool is at its min"
     return release(left, state) ?? end(left.isEmpty ? nil : "\(kept): \(why)")
+  }
+
+  /// An allocation that a drain of this operation has told to move, and whose instance is unschedulable elsewhere.
+  private func strandedService(_ state: StateReader) -> StoredAllocation? {
+    // The job of a moving volume waits for the copy, not for capacity. `heldByVolume` covers a move that fails.
+    let sources = Set(state.hostVolumes.compactMap { $0.value.value.move?.source })
+    let nodes = operation.removals.map(\.nodeID).filter { !sources.contains($0) }
+
+    return nodes.flatMap { state.allocations(onNode: $0) }.map(\.value).first { old in
+      let wasAsked = old.desiredTransition.migrate == true && old.modifyIndex > operation.createIndex
+      let queued = state.job(old.jobKey)?.queued[old.groupName] ?? 0
+      guard old.job.value.type == .service, wasAsked, queued > 0 else { return false }
+
+      return !state.allocations(ofJob: old.jobKey).map(\.value).contains {
+        $0.name == old.name && $0.nodeID != old.nodeID && !$0.isTerminal
+      }
+    }
   }
 
   private func progress(_ removal: NodeRemoval, _ state: StateReader) -> Progress {

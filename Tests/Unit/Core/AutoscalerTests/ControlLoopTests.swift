@@ -197,6 +197,92 @@ struct ScalingControlLoopTests {
     #expect(removedInstances == removed)
   }
 
+  private mutating func setIneligible(_ name: String, isDrained: Bool = false) throws {
+    var update = NodeDrainUpdate()
+    update.node = try #require(nodeIDs(name).first)
+    if !isDrained {
+      update.strategy = DrainStrategy()
+      try cluster.apply(.nodeDrainUpdate(update))
+    }
+    update.strategy = nil
+    update.completed = true
+    try cluster.apply(.nodeDrainUpdate(update))
+  }
+
+  @Test(arguments: [true, false]) mutating func theLastEligibleNodeStays(isSelectedFirst: Bool) throws {
+    for name in ["a", "b"] { try cluster.add(node: name) }
+    let status = PoolStatus(count: 2, instances: ["a", "b"])
+    let oldestFirst = "node_selector_strategy = \"oldest_create_index\""
+    autoscaler.filePolicies = try policies(poolFile(check("pass-through"), target: oldestFirst))
+    if isSelectedFirst {
+      try cluster.evaluate(&autoscaler, pool: status)
+      try #require(removedInstances == ["a"])
+      try setIneligible("a", isDrained: true)
+    }
+
+    try setIneligible("b")
+    #expect(try !cluster.evaluate(&autoscaler, pool: status).contains("terminate a"))
+    let eligible = cluster.state.reader.nodes.map(\.value.value).filter(\.isSchedulable)
+    #expect(eligible.map(\.name) == ["a"] && removedInstances == nil)
+  }
+
+  @Test(arguments: [(check("pass-through"), true), (check("fixed-value", "value = 3"), false)] as [(String, Bool)])
+  mutating func aDrainIsGivenUpWhenAServiceFindsNoNode(checks: String, isGivenUp: Bool) throws {
+    let status = try addNodes()
+    let oldestFirst = "node_selector_strategy = \"oldest_create_index\""
+    autoscaler.filePolicies = try policies(poolFile(checks, target: oldestFirst))
+    try cluster.evaluate(&autoscaler, .values([3]), pool: status)
+    try #require(removedInstances == ["full"])
+
+    var transitions = AllocationTransitions()
+    transitions.allocations = cluster.state.reader.allocations(ofJob: JobKey("default", "full")).map(\.value.id)
+    transitions.transition.migrate = true
+    try cluster.apply(.allocationTransitions(transitions))
+    #expect(try cluster.evaluate(&autoscaler, .values([3]), pool: status) == [], "the scheduler has not tried yet")
+
+    try cluster.schedule(Jobfile(id: "full"))
+    let ending = "failed to scale to 3: kept full: full.web[0] in namespace default has found no other node"
+    #expect(try cluster.evaluate(&autoscaler, .values([3]), pool: status) == (isGivenUp ? ["release", ending] : []))
+  }
+
+  /// Two policies that select different nodes. `pool` drains a service.
+  private mutating func addTwoPolicies() throws {
+    let first = poolFile(check("pass-through"), target: "node_selector_strategy = \"oldest_create_index\"")
+    let second = poolFile(check("pass-through"), target: "node_filter_ignore_drain = true", name: "second")
+    autoscaler.filePolicies = try policies(first + second)
+  }
+
+  @Test mutating func noPoolShrinksWhileAnotherMovesServices() throws {
+    let status = try addNodes()
+    try addTwoPolicies()
+    try cluster.evaluate(&autoscaler, .values([3]), pool: status)
+    try cluster.evaluate(&autoscaler, .values([3]), pool: status)
+    let second = try #require(autoscaler.statuses(cluster.situation).last)
+    #expect(removedInstances == ["full"] && second.status == "waiting")
+    #expect(second.statusDescription.contains("policy pool is moving services"), "\(second.statusDescription)")
+  }
+
+  @Test(arguments: [true, false]) mutating func twoPoolsDoNotDecideAtOnce(isCommitted: Bool) throws {
+    let status = try addNodes()
+    try addTwoPolicies()
+    try #require(autoscaler.tick(cluster.situation).count == 2)
+
+    // `pool` begins its rehearsal, and `second` decides to remove the empty node.
+    var last: Command?
+    for policy in ["pool", "second"] {
+      _ = autoscaler.resume(policy, with: .pool(status), cluster.situation)
+      last = autoscaler.resume(policy, with: .readings([.values([3])]), cluster.situation)
+    }
+    guard case .record(let update)? = last, update.operation != nil else { throw AutoscalerError("no decision") }
+    if isCommitted {
+      try cluster.apply(.clusterScaling(update))
+      _ = autoscaler.resume("second", with: .done, cluster.situation)
+    }
+
+    let next = autoscaler.resume("pool", with: .pool(status), cluster.situation)
+    #expect(next == nil)
+  }
+
   @Test mutating func aTerminatedNodeIsPurgedWhenItsAgentHasStopped() throws {
     var status = try addNodes()
     autoscaler.filePolicies = try policies(

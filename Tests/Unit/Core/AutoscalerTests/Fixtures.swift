@@ -14,8 +14,10 @@ let settings: AutoscalerSettings = {
   return settings
 }()
 
-func poolFile(_ body: String, target: String = "", limits: String = "min = 1\nmax = 20") -> String {
-  "scaling \"pool\" {\n\(limits)\npolicy {\n\(body)\ntarget \"cloud\" {\nnode_class = \"a\"\n\(target)\n}\n}\n}\n"
+func poolFile(_ body: String, target: String = "", limits: String = "min = 1\nmax = 20", name: String = "pool")
+  -> String
+{
+  "scaling \"\(name)\" {\n\(limits)\npolicy {\n\(body)\ntarget \"cloud\" {\nnode_class = \"a\"\n\(target)\n}\n}\n}\n"
 }
 
 func policies(_ text: String, name: String = "p.hcl") throws -> [Policy] {
@@ -75,6 +77,11 @@ struct Cluster {
     var registration = JobRegistration()
     registration.job = try file.parsed()
     try apply(.jobRegistration(registration))
+    try schedule(file)
+  }
+
+  /// Runs the scheduler for a job that is registered.
+  mutating func schedule(_ file: Jobfile) throws {
     var evaluation = Evaluation()
     (evaluation.id, evaluation.namespace, evaluation.jobID) = (Identifier(using: &random), "default", file.id)
     (evaluation.type, evaluation.priority) = (file.type, 50)
