@@ -25,6 +25,24 @@ extension StateReader {
     }
   }
 
+  /// Whether detaching the claim's volume would take it from another claim, on a node that is not lost.
+  ///
+  /// The provider knows an attachment by its own ids of volume and machine. Several registered volumes can have the first,
+  /// and a machine that was set up again has the second under a new node id.
+  public func sharesAttachment(_ claim: CSIClaim) -> Bool {
+    guard let volume = csiVolumes[claim.key.volume]?.value.volume else { return false }
+
+    return csiClaims.contains { key, row in
+      let other = row.value
+      guard key != claim.key, other.externalNodeID == claim.externalNodeID, other.needsAttach,
+        other.state == .attaching || other.state == .attached, !isLost(node: other.nodeID)
+      else { return false }
+
+      let theirs = csiVolumes[key.volume]?.value.volume
+      return theirs?.pluginID == volume.pluginID && theirs?.externalID == volume.externalID
+    }
+  }
+
   /// The healthy controllers of a plugin on nodes that are ready, by node id.
   public func csiControllers(of plugin: String) -> [(node: Identifier, info: CSIInfo)] {
     csiPluginUsers[Name(plugin)]?.nodes.compactMap { id, _ in

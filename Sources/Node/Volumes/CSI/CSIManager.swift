@@ -106,7 +106,10 @@ package actor CSIManager {
         return CSIPluginResponse()
       }
       if request.volume.id.isEmpty { return try await callController(request) }
-      let key: String = "controller/\(request.volume.namespace)/\(request.volume.id)"
+
+      // Several registered volumes can be one at the provider. Before its creation a volume has only its name there.
+      let volume = request.volume
+      let key = "controller/\(volume.pluginID)/\(volume.externalID.isEmpty ? volume.name : volume.externalID)"
       return try await inTurn(key) { () throws(CSIFailure) in
         if request.index > 0 {
           guard request.index >= attachIndexes[key]?.index ?? 0 else {

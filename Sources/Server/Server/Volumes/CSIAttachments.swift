@@ -69,6 +69,10 @@ extension CSIEndpoints {
       guard let stored = state.csiVolumes[claim.key.volume]?.value, let operation = claim.controllerOperation else {
         throw ServerError(.notFound, "volume \"\(claim.volumeID)\" is not registered")
       }
+
+      // The last claim on the attachment has it detached.
+      if operation == .detachVolume, state.sharesAttachment(claim) { return CSIPluginResponse() }
+
       var request = CSIPluginRequest(operation, try await unsealed(stored, for: claim, in: state))
       (request.claim, request.index) = (claim, state.index)
       // A leader that has been replaced must not detach what its successor has attached.
