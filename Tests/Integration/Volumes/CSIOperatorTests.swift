@@ -55,6 +55,32 @@ import Testing
     }
   }
 
+  @Test func twoRegistrationsOfOneVolumeShareItsAttachment() async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await CSICluster(scratch, clients: ["a"])
+      let server = cluster.server
+      let mode = "multi-node-multi-writer"
+      try await cluster.startPlugin()
+
+      // Both have the name "data" at the provider.
+      for (job, source) in [("app", "data"), ("other", "da-ta")] {
+        try await server.succeeds("volume", "create", try cluster.specification(source, mode: mode))
+        try await server.submit(job, cluster.job(job, source: source, mode: mode))
+        try await cluster.output(of: job, on: "a")
+      }
+
+      // The plugin refuses to unstage while it has a record of any publication on the node.
+      let other = try await server.allocation(of: "other", being: "running")
+      try cluster.clear("ext-data.published-a-\(other.id)")
+      try await server.stop("app")
+      try await until("the first claim is released") { try await cluster.claims("data").isEmpty }
+      #expect(Files.exists("\(cluster.store)/ext-data.nodes/a"))
+
+      try await server.stop("other")
+      try await cluster.expectReleased("da-ta")
+    }
+  }
+
   @Test func separatePluginsCloneDetachAndDeregisterByForce() async throws {
     try await Scratch.with { scratch in
       let cluster = try await CSICluster(scratch, clients: ["a", "b"])
@@ -83,7 +109,8 @@ import Testing
       for job in ["app", "other"] { try await server.stop(job) }
       let node = try #require(try await cluster.claims("data").first?["NodeID"]?.stringValue)
       try await server.succeeds("node", "drain", "-enable", "-ignore-system", "-detach", "-yes", node)
-      #expect(try await server.succeeds("volume", "detach", "data", "b").contains("nothing was detached"))
+      let unclaimed = try await server.serai("volume", "detach", "data", "b")
+      #expect(unclaimed.code == 1 && unclaimed.errors.contains("nothing was detached"), "\(unclaimed)")
       #expect(try await server.get("/v1/node/\(node)")["LastDrain"]?["Status"] == "draining", "it is still mounted")
 
       #expect(try await server.succeeds("volume", "detach", "data", "a").contains("is detached"))

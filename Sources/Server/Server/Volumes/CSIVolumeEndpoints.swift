@@ -164,6 +164,13 @@ public struct CSIEndpoints: Subsystem {
       throw ServerError(.conflict, "\(live.inUse), which has not ended: \(remedy)")
     }
     let ended: [CSIClaim] = claims(reader).filter(reader.hasEnded).readersFirst
+    guard !ended.isEmpty else {
+      throw ServerError(
+        .conflict,
+        "volume \"\(key.id)\" has no claim on node \(node), so nothing was detached. If the storage provider still has it "
+          + "attached there, detach it at the provider")
+    }
+
     for claim in ended { _ = try await core.propose(.csiClaimChange(CSIClaimChange(.unpublished, claim))) }
     let state = await reader(watching: [.csiVolume(key)], deadline: now + .seconds(30)) { state in
       ended.allSatisfy { state.csiClaims[$0.key] == nil }

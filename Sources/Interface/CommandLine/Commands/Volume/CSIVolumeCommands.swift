@@ -68,14 +68,6 @@ let volumeDetach = Command(
     try (claiming.count == 1 ? claiming.first : nil) ?? invocation.client.node(prefixOrName: prefix).id
   _ = try invocation.withSecrets(
     .delete, csiPath(stub.id) + "/detach", ["namespace": stub.namespace, "node": "\(node)"])
-
-  // The servers detach only what a claim records. A repeated command is no failure.
-  guard volume.claims.contains(where: { $0.nodeID == node }) else {
-    invocation.terminal.print(
-      "Volume \"\(stub.id)\" has no claim on node \(invocation.shown(node)), so nothing was detached. If the storage "
-        + "provider still has it attached there, detach it at the provider")
-    return 0
-  }
   invocation.terminal.print("Volume \"\(stub.id)\" is detached from node \(invocation.shown(node))")
   return 0
 }
