@@ -235,6 +235,9 @@ public struct DeploymentWatch: Sendable {
         } else if cause == .timedOut, job.onlyScales(stable), deployment.lacksOnlyDownInstances(state) {
           // Rule 4: their failure says nothing about the count. Going back would repair nothing, and stop the added instances.
           description += " - not rolling back: the unhealthy instances were down before the scaling"
+        } else if let problem = state.namespace(key.namespace)?.value.problems(of: reverted).first {
+          // A rollback registers a version, so it gets no more than `job revert` does.
+          description += " - not rolling back to version \(number): \(problem)"
         } else {
           var registration = JobRegistration()
           registration.job = reverted
