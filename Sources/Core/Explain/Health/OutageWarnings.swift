@@ -3,7 +3,7 @@ package import Model
 import Scheduler
 package import State
 
-/// Two changes of a job take serving instances away without asking the disruption budget, as in Nomad. Both look harmless.
+/// Some changes of a job look harmless, but take serving instances away, as in Nomad.
 extension Job {
   /// Returns the warnings about registering this version over the job's current one.
   package func outageWarnings(in state: StateReader) -> [String] {
@@ -13,7 +13,7 @@ extension Job {
     let addsGroup = taskGroups.contains { current.group(named: $0.name) == nil }
 
     return current.taskGroups.compactMap { old in
-      if let new = group(named: old.name) { return stored.warning(aboutScaling: old.name, to: new.count ?? 1, state) }
+      if let new = group(named: old.name) { return stored.warning(aboutLowering: old.name, to: new.count ?? 1, state) }
 
       guard addsGroup, stored.instances(of: old.name, state).contains(where: { $0.passes(in: state) }) else {
         return nil
@@ -26,8 +26,31 @@ extension Job {
 }
 
 extension StoredJob {
-  /// Returns a warning if a lower count stops a healthy instance and keeps a sick one.
+  /// Returns a warning about a change of the count alone.
   package func warning(aboutScaling name: String, to count: Int, _ state: StateReader) -> String? {
+    guard count > 0 else { return nil }
+    return warningAboutFailedVersion(state) ?? warning(aboutLowering: name, to: count, state)
+  }
+
+  /// Returns a warning if a new count would replace running instances with a version that has failed.
+  /// As in Nomad, a new count is a new version with a deployment of its own, and that covers every group.
+  private func warningAboutFailedVersion(_ state: StateReader) -> String? {
+    guard let deployment = state.currentDeployment(ofJob: key), deployment.status == .failed else { return nil }
+
+    let job = spec.value
+    let outdated = job.taskGroups.flatMap { instances(of: $0.name, state) }.filter {
+      UpdateEffect.needsReplacement(group: $0.groupName, old: $0.job.value, new: job)
+    }
+    guard !outdated.isEmpty else { return nil }
+
+    let stable = versions.first(where: \.stable)?.spec.value.version
+    let remedy = stable.map { "`serai job revert \(key.asCommandTarget) \($0)`" } ?? "a version that works"
+    return "version \(deployment.jobVersion): its deployment has failed, and a new count deploys it again. "
+      + "To avoid that, run \(remedy), and then scale"
+  }
+
+  /// Returns a warning if a lower count stops a healthy instance and keeps a sick one.
+  fileprivate func warning(aboutLowering name: String, to count: Int, _ state: StateReader) -> String? {
     guard spec.value.type == .service, count > 0, count < spec.value.group(named: name)?.count ?? 1 else { return nil }
 
     let byIndex = Dictionary(grouping: instances(of: name, state), by: \.nameIndex).sorted { $0.key < $1.key }.map(

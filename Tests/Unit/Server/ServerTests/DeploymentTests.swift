@@ -257,6 +257,47 @@ import Testing
     try await server.remove()
   }
 
+  @Test func autoRevertDoesNotReturnToAVersionThatTheNamespaceRefuses() async throws {
+    let server = try await TestServer()
+    var job = rolling(autoRevert: true)
+    job.priority = 80
+    let node = try await deployed(server, job)
+
+    var namespace = try #require(server.reader.namespace("default")?.value)
+    namespace.maxPriority = 50
+    _ = try await server.server.namespaces.upsertNamespace(namespace)
+    try await server.run(rolling(150, autoRevert: true))
+
+    let id = try #require(server.deployment("web")?.id)
+    let response = try await server.server.deployments.failDeployment(id)
+    try await server.settle()
+
+    #expect(response.revertedJobVersion == nil)
+    #expect(server.reader.job(JobKey("default", "web"))?.spec.value.version == 1)
+    let text = server.reader.deployment(id)?.value.statusDescription ?? ""
+    #expect(text.contains("not rolling back to version 0") && text.contains("max_priority"), "\(text)")
+    await node.close()
+    try await server.remove()
+  }
+
+  /// - Parameter changesTasks: otherwise only the count has failed, and a new one replaces nothing.
+  @Test(arguments: [true, false]) func scalingAFailedVersionWarns(changesTasks: Bool) async throws {
+    let server = try await TestServer()
+    let node = try await deployed(server, rolling())
+    try await server.run(changesTasks ? rolling(150) : rolling(count: 3))
+    _ = try await server.server.deployments.failDeployment(try #require(server.deployment("web")?.id))
+    try await server.settle()
+
+    var request = ScalingRequest()
+    request.count = 4
+    request.target = ["Group": "web"]
+    let response = try await server.server.jobs.scale(JobKey("default", "web"), request, namespace: "default")
+
+    #expect(response.warnings.contains("`serai job revert -namespace default web 0`") == changesTasks)
+    await node.close()
+    try await server.remove()
+  }
+
   @Test func healthyCanariesWaitForTheirPromotionBeyondTheDeadline() async throws {
     let server = try await TestServer()
     let node = try await deployed(server, rolling())
