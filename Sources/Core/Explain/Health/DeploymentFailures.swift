@@ -36,15 +36,19 @@ public enum DeploymentFailures {
     return found
   }
 
-  /// What is stored with a deployment that fails now: `find`, or else what its allocations still wait for.
+  /// What is stored with a deployment that fails now: `find`, or else what its allocations still wait for, and what has gone
+  /// wrong with those that were healthy.
   public static func atFailure(
     of deployment: Deployment, state: StateReader, waits: WaitReport?
   ) -> [DeploymentFailure] {
     let found: [DeploymentFailure] = find(in: deployment, state: state, waits: waits)
     guard found.isEmpty else { return found }
-    let undecided: [StoredAllocation] = newestByGroup(deployment, state).sorted { $0.key < $1.key }.flatMap(\.value)
-      .filter { !$0.isTerminal && $0.deploymentStatus?.healthy == nil }
+
+    let live = newestByGroup(deployment, state).sorted { $0.key < $1.key }.flatMap(\.value).filter { !$0.isTerminal }
+    let undecided = live.filter { $0.deploymentStatus?.healthy == nil }
+    let onceHealthy = live.filter { $0.deploymentStatus?.healthy == true }
     return distinct(undecided, deployment, TaskFailure.delay(of:))
+      + distinct(onceHealthy, deployment, TaskFailure.init(of:))
   }
 
   /// The answer of the API for a deployment in any state.

@@ -94,17 +94,20 @@ final class GroupStatus {
     explainRefusal(of: regular, outdated: outdated)
 
     addOperatorStep()
-    addFailedDeployment(among: regular)
+    addFailedDeployment(among: regular, outdated: outdated)
   }
 
-  /// The fault of an earlier version's allocation must not hide that the version which might mend it has failed.
-  private func addFailedDeployment(among live: [Shared<StoredAllocation>]) {
+  /// A fault must not hide that the deployment has failed, whether that version has caused the fault or might have mended it.
+  private func addFailedDeployment(among live: [Shared<StoredAllocation>], outdated: Int) {
     guard let deployment, deployment.status == .failed, deployment.taskGroups[counts.name] != nil, let condition,
-      condition.severity == .fault,
-      live.contains(where: { $0.value.id == condition.allocation && $0.value.job.value.version != version })
+      condition.severity == .fault, let faulty = live.first(where: { $0.value.id == condition.allocation })?.value
     else { return }
 
-    counts.reason += "; " + sentence(forFailed: deployment)
+    if outdated > 0 {
+      counts.reason += "; " + sentence(forFailed: deployment)
+    } else if faulty.deploymentID == deployment.id, faulty.deploymentStatus?.healthy == false {
+      counts.reason += "; the deployment of version \(deployment.jobVersion) failed; \(job.remedyForFailedDeployment)"
+    }
   }
 
   private func sentence(forFailed deployment: Deployment) -> String {

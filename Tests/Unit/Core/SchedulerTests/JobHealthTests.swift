@@ -99,6 +99,35 @@ import Testing
     #expect(brief == "healthy 2/2/2", "one may stand by")
   }
 
+  /// With one instance no earlier version is left, and with two it is.
+  @Test(arguments: [1, 2]) mutating func aSickVersionNamesItsFailedDeployment(count: Int) throws {
+    var next = job(count: count, hasCheck: true)
+    try deploy(next, checks: [check(.passing)])
+
+    next.taskGroups[0].tasks[0].env = ["RELEASE": "2"]
+    try cluster.run(next)
+    let updated = cluster.running("a").filter { $0.job.value.version == 1 }
+    try #require(updated.count == 1)
+    try report(updated[...], checks: [check(.critical)], healthy: false)
+    try cluster.setDeployment(of: "a", .failed)
+
+    #expect(health.reason.hasPrefix(refusal))
+    #expect(health.reason.contains("the deployment of version 1 failed"))
+    #expect(health.reason.contains("`serai job revert -namespace default a 0`"))
+    #expect(health.reason.contains("an earlier version still runs") == (count == 2))
+  }
+
+  @Test mutating func aFailedDeploymentNamesAnAllocationThatWasHealthyAndFellSick() throws {
+    try cluster.addNodes(1)
+    try cluster.run(job(count: 1, hasCheck: true))
+    try report(checks: [check(.passing)], healthy: true)
+    try report(checks: [check(.critical)], healthy: true)
+
+    let deployment = try #require(cluster.deployment("a"))
+    let failures = DeploymentFailures.atFailure(of: deployment, state: cluster.reader, waits: nil)
+    #expect(failures.map(\.reason) == ["check \"alive\" of service \"web\" fails"])
+  }
+
   @Test mutating func aCrashLoopIsFailingAlsoWhileItsTaskRuns() throws {
     try deploy(job(count: 1))
     func restart(_ reason: String) -> TaskEvent {
