@@ -72,7 +72,7 @@ final class GroupStatus {
     let mayExcludeAll: Bool = isOnEveryNode && outdated > 0 && !isAdvancing
     let isUnplaced: Bool = queued > 0 || mayExcludeAll && waits.contains(where: \.isOfPlacement)
     if !isBatch { judgeRollout(outdated: outdated, isUnplaced: isUnplaced) }
-    if job.spec.value.type == .system, outdated > 0, deployment?.isActive != true { judgeIneligibleNodes(regular) }
+    if job.spec.value.type == .system, outdated > 0 { judgeIneligibleNodes(regular) }
     judgeStandbys(withStandbys)
     judgeOverlaps(all)
     if queued > 0, placed >= counts.wanted { judgeUnplacedMove(regular) }
@@ -94,18 +94,19 @@ final class GroupStatus {
     explainRefusal(of: regular, outdated: outdated)
 
     addOperatorStep()
-    addFailedDeployment(among: regular, outdated: outdated)
+    addFailedDeployment(among: present, outdated: outdated)
   }
 
   /// A fault must not hide that the deployment has failed, whether that version has caused the fault or might have mended it.
-  private func addFailedDeployment(among live: [Shared<StoredAllocation>], outdated: Int) {
+  private func addFailedDeployment(among allocations: [Shared<StoredAllocation>], outdated: Int) {
     guard let deployment, deployment.status == .failed, deployment.taskGroups[counts.name] != nil, let condition,
-      condition.severity == .fault, let faulty = live.first(where: { $0.value.id == condition.allocation })?.value
+      condition.severity == .fault, !counts.reason.contains(job.remedyForFailedDeployment),
+      let faulty = allocations.first(where: { $0.value.id == condition.allocation })?.value
     else { return }
 
-    if outdated > 0 {
+    if outdated > 0 || faulty.job.value.version != version {
       counts.reason += "; " + sentence(forFailed: deployment)
-    } else if faulty.deploymentID == deployment.id, faulty.deploymentStatus?.healthy == false {
+    } else if !faulty.isTerminal, faulty.deploymentStatus?.healthy == false {
       counts.reason += "; the deployment of version \(deployment.jobVersion) failed; \(job.remedyForFailedDeployment)"
     }
   }
@@ -370,7 +371,7 @@ final class GroupStatus {
       let text = "node \"\(old.nodeName)\" runs an earlier version until it is made eligible"
       if let fault = condition, fault.severity == .fault, fault.allocation == old.id {
         condition = HealthCondition(.fault, fault.text() + "; " + text, of: old.id)
-      } else {
+      } else if deployment?.isActive != true {
         note(HealthCondition(.impaired, text, of: old.id))
       }
     }

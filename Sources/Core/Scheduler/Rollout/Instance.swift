@@ -39,6 +39,8 @@ extension StoredAllocation {
   /// Whether it waits for its first verdict. A system job's allocation gets none outside of a deployment.
   var isUntried: Bool { deploymentStatus?.healthy == nil && (job.value.type == .service || !deploymentID.isNone) }
 
+  private var awaitsVerdictOfNode: Bool { isUntried && group?.update?.healthCheck != "manual" }
+
   var healthyDeadline: Nanoseconds { group?.update?.healthyDeadline ?? .minutes(5) }
 
   func serves(_ state: StateReader) -> Bool { Availability(of: self, ignoresChecks: false, state).serves }
@@ -54,7 +56,7 @@ extension StoredAllocation {
 
     switch AllocationHealth(self, state).problem {
     case .crashed: return true
-    case .check where !condition.isVerifying && hasHadTimeToStart(state):
+    case .check(let check) where check.status == .critical && !condition.isVerifying && hasHadTimeToStart(state):
       // The check's last change was a change of the allocation too.
       return checkGrace == .zero || state.time - modifyTime >= checkGrace
     default:
@@ -63,9 +65,12 @@ extension StoredAllocation {
     }
   }
 
+  /// Whether it has neither served nor failed yet, and its node will say which it does.
+  func isStarting(_ state: StateReader) -> Bool { awaitsVerdictOfNode && !mayServe(state) && !isDown(state) }
+
   /// The time decides only where no node will give a verdict. A late verdict means that the failing check is old news too.
   private func hasHadTimeToStart(_ state: StateReader) -> Bool {
-    if isUntried, group?.update?.healthCheck != "manual" { return false }
+    if awaitsVerdictOfNode { return false }
     return deploymentStatus?.healthy != nil || state.time - createTime >= healthyDeadline
   }
 

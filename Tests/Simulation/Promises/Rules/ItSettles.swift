@@ -235,8 +235,7 @@ private struct JobGoal {
   private func hasWorkLeft(_ group: Int) -> Bool {
     let concluded: [AllocationView] = current(of: group).filter { allocation in
       guard let life = history.allocation(allocation.id), let end = life.firstTime(\.hasEnded) else { return false }
-      let isOutOfTime: Bool = end - life.placedAfter >= shape.workingTime ?? Run.never
-      let isCutShort: Bool = isOutOfTime || !history.drains(of: life, by: end).isEmpty
+      let isCutShort: Bool = isOutOfTime(life) || !history.drains(of: life, by: end).isEmpty
       return allocation.hasSucceeded || excuses(.workConcluded, if: isCutShort && !mayResume(allocation))
     }
     return Set(concluded.map(\.index)).count < job.count(of: group)
@@ -294,11 +293,22 @@ private struct JobGoal {
     if excuses(.rescheduleDelay, if: shape.reschedule == .never && allocation.clientStatus == "failed") { return true }
     guard let life = history.allocation(allocation.id), !mayResume(allocation) else { return false }
 
-    let end: Milliseconds = life.firstTime(\.hasEnded) ?? view.time
-    let isOutOfTime: Bool = end - life.placedAfter >= shape.workingTime ?? Run.never
     let isEvicted: Bool = shape.checkpoints && allocation.desiredStatus == "evict"
     return excuses(
-      .workConcluded, if: isOutOfTime || isEvicted || !history.drains(of: life, by: view.time).isEmpty)
+      .workConcluded, if: isOutOfTime(life) || isEvicted || !history.drains(of: life, by: view.time).isEmpty)
+  }
+
+  private func isOutOfTime(_ life: AllocationLife) -> Bool {
+    guard let limit = shape.workingTime else { return false }
+
+    // A restore can bring back an allocation that had ended.
+    let lastAlive = life.changes.last { !$0.view.hasEnded }?.time ?? 0
+    let end = life.changes.first { $0.time > lastAlive }?.time ?? view.time
+    let age = end - life.placedAfter
+
+    let clockSteps = history.steps([.stepClock], from: life.placedAfter, to: end)
+    let error = clockSteps.filter { $0.node == nil || $0.node == life.first.node }.reduce(0) { $0 + abs($1.amount) }
+    return age >= limit || excuses(.wrongClock, if: age + error >= limit)
   }
 
   /// The failed allocations that have no successor yet.
@@ -386,7 +396,8 @@ private struct JobGoal {
       $0.start.job == job.id && $0.start.group == group && $0.start.value == view.value && hasFailed(trial: $0)
     }
     if excuses(.valueFailed, if: failedTries.contains { !wasDown(before: $0) }) { return unexplained }
-    if !failedTries.isEmpty, job.reason.contains("halted") {
+    // Rule 4 does not hold while the whole group is down.
+    if !failedTries.isEmpty, job.reason.contains("halted"), job.live(of: group).contains(where: serves) {
       return broken(.goodValueHalted, "blames a value for an instance that was down before")
     }
 
@@ -396,9 +407,8 @@ private struct JobGoal {
     }
 
     let isLastOfSeveral: Bool = running.count == 1 && job.count(of: group) > shape.maxParallel
-    let lacksNode: Bool = shape.kind == .system && job.waitReason(of: group) == "resources"
     let lacksBudget: Bool =
-      lacksNode || !job.live(of: group).allSatisfy(serves) || !stranded(of: group).isEmpty
+      hasFailedNode(in: group) || !job.live(of: group).allSatisfy(serves) || !stranded(of: group).isEmpty
       || isIncomplete && isHeld(group)
     if excuses(.budgetUsedUp, if: isLastOfSeveral || lacksBudget) || awaitsReschedule(group) { return unexplained }
 
@@ -406,6 +416,15 @@ private struct JobGoal {
       $0.start.job == job.id && $0.start.group == group && !history.isValid($0.start.value ?? 0, at: $0.start.time)
     }
     return broken(wasHalted ? .haltNeverEnds : .unsettled, "does not get the new value")
+  }
+
+  /// Whether a system job has failed on a node that takes work, and has not been started there again.
+  private func hasFailedNode(in group: Int) -> Bool {
+    shape.kind == .system
+      && job.allocations(of: group).contains { failed in
+        failed.clientStatus == "failed" && failed.desiredStatus == "run" && view.node(failed.node)?.takesWork == true
+          && !job.live(of: group).contains { $0.node == failed.node }
+      }
   }
 
   /// Whether a run crashed, or did not get healthy, in the time that a new value has to prove itself.
@@ -422,7 +441,7 @@ private struct JobGoal {
     else { return false }
     // An allocation that a bad value has taken down counts for the next value.
     return history.isValid(view.value, at: trial.start.time)
-      && history.isValid(old.start.value ?? 0, at: old.start.time)
+      && history.hasBeenValid(old.start.value ?? 0, by: old.start.time)
       && !old.served(from: end - history.cluster.latency, to: end)
   }
 
@@ -451,7 +470,10 @@ private struct JobGoal {
     else { return false }
 
     return history.views(from: placed, to: view.time).contains {
-      $0.job(job.id).map { $0.count(of: allocation.group) <= allocation.index } ?? false
+      guard let then = $0.job(job.id), then.deployment?.unpromotedGroups.contains(allocation.group) != true else {
+        return false
+      }
+      return then.count(of: allocation.group) <= allocation.index
     }
   }
 
@@ -502,16 +524,11 @@ private struct JobGoal {
       return breakdown.time <= failedAt && failedAt <= deployedAt
     }
     // Rule 4: a node on which an earlier candidate has failed counts.
-    let hadFailedCandidate: Bool = history.allocations.contains { old in
-      let last = old.last
-      guard old.job.id == job.id, last.group == group, last.node == badNode, last.clientStatus == "failed",
-        !last.isOutsideDeployment, last.version > 0, last.version < job.version
-      else { return false }
-
-      return !history.views.contains { view in
-        view.job(job.id)?.deployments.contains { $0.version == last.version && $0.status == "successful" } == true
-      }
+    let lastFailure: AllocationLife? = history.allocations.last { old in
+      old.job.id == job.id && old.last.group == group && old.last.node == badNode && old.last.version < job.version
+        && !old.last.isStandby && old.firstTime { $0.clientStatus == "failed" } ?? Run.never <= deployedAt
     }
+    let hadFailedCandidate: Bool = lastFailure.map { isUnprovenCandidate($0.last) } ?? false
 
     // Where the old version served nowhere, nothing has shown that the node is at fault.
     let hadWorkedElsewhere: Bool = job.allocations(of: group).filter { $0.node != badNode }.contains { old in
@@ -568,6 +585,14 @@ private struct JobGoal {
       return job.health == "healthy" ? broken(.systemJobSkipsNode, "is missing on nodes \(missing)") : nil
     }
     return waiting(despite: missing)
+  }
+
+  private func isUnprovenCandidate(_ allocation: AllocationView) -> Bool {
+    guard !allocation.isOutsideDeployment, allocation.version > 0 else { return false }
+
+    return !history.views.contains { view in
+      view.job(job.id)?.deployments.contains { $0.version == allocation.version && $0.status == "successful" } == true
+    }
   }
 
   /// Once its deployment has succeeded, a system job keeps an earlier version on a node only for a cause.
