@@ -73,6 +73,15 @@ extension DynamicHostVolume {
     require(
       most == 0 || most >= old.capacityBytes,
       "capacity_max (\(most)) cannot be less than the volume's capacity (\(old.capacityBytes))")
+
+    // A size of 0 keeps the old one. Release 0.4 stored sizes that it did not act on, so both of the old figures pass.
+    if let disk = old.geometry, old.capacityBytes > 0 {
+      let unchangedSizes = [0, old.capacityBytes, Int64(clamping: disk.limitBytes)]
+      require(
+        unchangedSizes.contains(max(least, most)),
+        "its enforced size of \(old.capacityBytes) bytes cannot be changed: "
+          + "create a volume of the new size, and import an export of this one")
+    }
     return found
   }
 }
