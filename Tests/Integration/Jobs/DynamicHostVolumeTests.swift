@@ -78,6 +78,32 @@ import Testing
     }
   }
 
+  @Test func anUpdateSetsOnlyTheParametersThatItChanges() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await Agent.development(scratch)
+      let head = "name = \"data\"\nplugin_id = \"mkdir\"\n"
+      try await until("the volume is created") {
+        try await submit("create", head + "parameters {\n mode = \"0750\"\n}", to: agent).code == 0
+      }
+      let (id, path, _) = try await volume("data", agent)
+
+      func update(mode: String) async throws -> FileStatus {
+        let parameters = "parameters {\n mode = \"\(mode)\"\n uid = 65534\n}"
+        let updated = try await submit("create", head + "id = \"\(id)\"\n" + parameters, to: agent)
+        try #require(updated.code == 0, "\(updated)")
+        return try FileStatus.of(path)
+      }
+
+      // A database closes its directory like this.
+      try #require(chmod(path, 0o700) == 0)
+      let owned = try await update(mode: "0750")
+      #expect(owned.uid == 65534 && owned.permissions == 0o700)
+
+      let opened = try await update(mode: "0770")
+      #expect(opened.uid == 65534 && opened.permissions == 0o770)
+    }
+  }
+
   @Test func aTwinIsWarnedOfWhereAJobCouldMistakeIt() async throws {
     try await Scratch.with { scratch in
       let cluster = try await GrowingCluster(scratch)

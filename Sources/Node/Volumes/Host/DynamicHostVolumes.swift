@@ -148,9 +148,14 @@ package actor DynamicHostVolumes {
     }
 
     let plugin: any HostVolumePlugin = try plugin(of: wanted)
-    let isNew = volumes[wanted.id] == nil && wanted.state == DynamicHostVolume.pending
+    let stored = volumes[wanted.id]
+    let isNew = stored == nil && wanted.state == DynamicHostVolume.pending
     let outcome: HostVolumeOutcome = try await pool.run { [mkdir] () throws(ClientError) in
-      if !isNew, wanted.pluginID == MkdirPlugin.name { return try mkdir.find(wanted) }
+      if !isNew, wanted.pluginID == MkdirPlugin.name {
+        let found = try mkdir.find(wanted)
+        if let stored { try mkdir.update(found.hostPath, from: stored, to: wanted) }
+        return found
+      }
 
       do throws(SystemError) { try VolumeShelter(directory: mkdir.directory).prepare() } catch {
         throw ClientError(.system, "\(error)")

@@ -16,15 +16,25 @@ struct MkdirPlugin: HostVolumePlugin {
   static let version: String = "0.0.1"
   let directory: String
 
+  /// The owner and the mode of a volume's directory. What is nil stays as it is.
+  private struct Access {
+    let mode: UInt32?
+    let uid: UInt32?
+    let gid: UInt32?
+
+    func apply(to folder: borrowing FileDescriptor) throws(SystemError) {
+      try folder.setOwner(uid: uid ?? .max, gid: gid ?? .max)
+      if let mode { try folder.setPermissions(mode) }
+    }
+  }
+
   func create(_ volume: DynamicHostVolume) throws(ClientError) -> HostVolumeOutcome {
     let known: [String] = ["mode", "uid", "gid", DynamicHostVolume.enforceCapacity]
     if let unknown = volume.parameters.keys.sorted().first(where: { !known.contains($0) }) {
       throw ClientError(
         .invalid, "unknown mkdir parameter \"\(unknown)\": it takes mode, uid, gid and enforce_capacity")
     }
-    let mode: UInt32 = try number("mode", of: volume, radix: 8, limit: 0o7777) ?? 0o700
-    let uid: UInt32? = try number("uid", of: volume, radix: 10, limit: .max - 1)
-    let gid: UInt32? = try number("gid", of: volume, radix: 10, limit: .max - 1)
+    let access = try access(in: volume.parameters)
     let outcome: HostVolumeOutcome = try place(of: volume)
     do throws(SystemError) {
       // A task may have changed the owner or the mode since.
@@ -32,8 +42,8 @@ struct MkdirPlugin: HostVolumePlugin {
       let unfinished: String = outcome.hostPath + ".new"
       try Files.makeDirectories(unfinished, permissions: 0o700)
       let folder: FileDescriptor = try FileDescriptor.open(unfinished, [.readOnly, .directory, .noFollow])
-      try folder.setOwner(uid: uid ?? .max, gid: gid ?? .max)
-      try folder.setPermissions(mode)
+      try folder.setPermissions(0o700)
+      try access.apply(to: folder)
       try Files.rename(unfinished, to: outcome.hostPath)
 
       // Nothing would make the directory again after a power cut.
@@ -56,6 +66,21 @@ struct MkdirPlugin: HostVolumePlugin {
       guard sized.disk.exists, Files.exists(sized.dataPath) else { throw Self.missing(sized.dataPath) }
     }
     return try create(volume)
+  }
+
+  /// Gives a volume's directory the owner and the mode that an update changes. The others stay, because a task may have set them.
+  func update(_ path: String, from old: DynamicHostVolume, to new: DynamicHostVolume) throws(ClientError) {
+    let changed = new.parameters.filter { old.parameters[$0.key] != $0.value }
+    if changed.isEmpty { return }
+
+    let access = try access(in: changed)
+    do throws(SystemError) {
+      let folder = try FileDescriptor.open(path, [.readOnly, .directory])
+      try access.apply(to: folder)
+      try folder.synchronize()
+    } catch {
+      throw ClientError(.system, "\(error)")
+    }
   }
 
   /// Mounts the disk of an enforced size that a registered path lies on, if this plugin has once made that path.
@@ -96,10 +121,17 @@ struct MkdirPlugin: HostVolumePlugin {
     return outcome
   }
 
-  private func number(_ key: String, of volume: DynamicHostVolume, radix: Int, limit: UInt32) throws(ClientError)
+  private func access(in parameters: [String: String]) throws(ClientError) -> Access {
+    Access(
+      mode: try number("mode", in: parameters, radix: 8, limit: 0o7777),
+      uid: try number("uid", in: parameters, radix: 10, limit: .max - 1),
+      gid: try number("gid", in: parameters, radix: 10, limit: .max - 1))
+  }
+
+  private func number(_ key: String, in parameters: [String: String], radix: Int, limit: UInt32) throws(ClientError)
     -> UInt32?
   {
-    guard let text = volume.parameters[key] else { return nil }
+    guard let text = parameters[key] else { return nil }
     guard let value = UInt32(text, radix: radix), value <= limit else {
       throw ClientError(
         .invalid, "mkdir parameter \(key) is \"\(text)\": write a number up to \(String(limit, radix: radix))")
