@@ -65,23 +65,30 @@ extension StateReader {
 
 /// What a node's data means for a drain whose allocations have all ended.
 ///
-/// A complete drain tells operators and the autoscaler that the machine may go, so it never leaves a migrating volume behind.
+/// A complete drain tells operators and the autoscaler that the machine may go, so it never leaves a migrating volume behind, nor a
+/// migrating disk that is `required`. Any other disk may be a cache, and is awaited only until the deadline.
 package enum DrainEnd: Sendable {
   case notYet
   case complete
-  /// The deadline has passed, and a migrating volume cannot leave.
+  /// The deadline has passed, and such a disk is still here or such a volume cannot leave.
   case incomplete
 
   package init(of node: Identifier, isPastDeadline: Bool, _ state: StateReader) {
-    let awaited = state.data(onNode: node).filter { $0.migrates && ($0.kind == .volume || !isPastDeadline) }
+    let awaited = state.data(onNode: node).filter { $0.migrates && (!isPastDeadline || Self.mustLeave($0, state)) }
 
     if awaited.isEmpty {
       self = .complete
-    } else if !isPastDeadline || awaited.contains(where: { Self.canStillLeave($0, state) }) {
+    } else if !isPastDeadline || awaited.contains(where: { $0.kind == .volume && Self.canStillLeave($0, state) }) {
       self = .notYet
     } else {
       self = .incomplete
     }
+  }
+
+  private static func mustLeave(_ item: NodeData, _ state: StateReader) -> Bool {
+    guard item.kind == .disk else { return true }
+    guard let holder = state.allocation(item.id)?.value else { return false }
+    return state.job(holder.jobKey)?.spec.value.group(named: holder.groupName)?.requiresData == true
   }
 
   private static func canStillLeave(_ volume: NodeData, _ state: StateReader) -> Bool {

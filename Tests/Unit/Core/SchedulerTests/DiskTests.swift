@@ -153,6 +153,21 @@ import Testing
     #expect(web.disk?.allocID == new.id && web.disk?.lastLoss == nil)
   }
 
+  @Test(arguments: [false, true]) func aDrainIsCompleteOnlyWithoutItsRequiredDisks(isRequired: Bool) throws {
+    var (web, old) = try adopted(job("a", migrate: true, required: isRequired))
+    try web.drain(old.nodeID)
+    try web.prepare()
+    try web.cluster.report(old.id, .complete)
+    try web.decideDisks()
+
+    let copying = web.cluster.reader
+    #expect(DrainEnd(of: old.nodeID, isPastDeadline: false, copying) == .notYet)
+    #expect(DrainEnd(of: old.nodeID, isPastDeadline: true, copying) == (isRequired ? .incomplete : .complete))
+
+    try web.reach(.ready, in: web.live[0])
+    #expect(DrainEnd(of: old.nodeID, isPastDeadline: true, web.cluster.reader) == .complete)
+  }
+
   @Test func aFailedHandOverLeavesTheDataWhereItIs() throws {
     var (web, old) = try adopted(job("a"))
     try web.run(job("b"))

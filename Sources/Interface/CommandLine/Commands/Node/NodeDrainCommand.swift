@@ -12,7 +12,7 @@ let nodeDrain = Command(
     on standard error.
 
     The command shows the moves of data. It exits with 1 if the drain is cancelled,
-    or if a host volume with migrate = true cannot leave by the deadline.
+    or if a volume or a required disk with migrate = true misses the deadline.
 
     Exit status with -dry-run: 0 if every allocation has a place, 2 if not.
     """,
@@ -43,11 +43,11 @@ let nodeDrain = Command(
     guard node.drainStrategy != nil else {
       invocation.terminal.print("No drain strategy set")
 
-      // Unless the last drain has left a migrating volume behind.
+      // Unless the last drain has left migrating data behind.
       guard node.lastDrain?.status == .canceled, node.schedulingEligibility == .ineligible else { return 0 }
-      let volumes = client.data(onNode: node.id).filter { $0.migrates && $0.kind == .volume }
-      for line in DrainDataReport.remains(volumes) { invocation.terminal.print("\(line)") }
-      return volumes.isEmpty ? 0 : 1
+      let left = client.data(onNode: node.id).filter(\.migrates)
+      for line in DrainDataReport.remains(left) { invocation.terminal.print("\(line)") }
+      return left.isEmpty ? 0 : 1
     }
     return try DrainMonitor(invocation, node).follow(from: [])
   }
@@ -160,7 +160,7 @@ private struct DrainMonitor {
   }
 
   /// - Parameter allocations: the node's as they were before the drain; none when that was begun by somebody else.
-  /// - Returns: 0 when the drain is complete, 1 when it was cancelled or has left a migrating volume behind.
+  /// - Returns: 0 when the drain is complete, 1 when it was cancelled or has left a migrating volume or required disk behind.
   func follow(from allocations: [Allocation], after start: UInt64 = 0) throws -> Int32 {
     var known: [Identifier: Known] = [:]
     for allocation in allocations { known[allocation.id] = Known(allocation) }
