@@ -119,8 +119,10 @@ struct DiskDecision {
     let spec: Job = job.spec.value
     guard !spec.isLongRunning else { return false }
 
-    // Suspended work has saved its state in order to resume, also under a version that raises its priority or attempts.
-    if holder.isSuspended { return false }
+    // Such work is meant to resume from its data, whatever has cut it short. A new version is often how it gets to resume: with
+    // a higher priority, more attempts or more memory.
+    let resumesFromData: Bool = holder.checkpointRule != nil || holder.group?.requiresData == true
+    if resumesFromData, !holder.hasSucceeded { return false }
 
     // The earlier version goes on while a dependency holds the current version back.
     let continuing: UInt64? = job.isHeldByDependency ? job.dependencies?.value.precedingVersion : nil

@@ -71,18 +71,35 @@ import Testing
     return (web, training, holder)
   }
 
-  @Test(arguments: [EndCause.timedOut, .succeeded]) func onlySuspendedWorkKeepsItsDiskInANewVersion(end: EndCause)
-    throws
-  {
+  @Test(arguments: [
+    (AllocationClientStatus.complete, EndCause.timedOut), (.lost, .interrupted), (.failed, .failed),
+    (.complete, .succeeded),
+  ]) func aCheckpointIsKeptInANewVersionUntilTheWorkHasSucceeded(status: AllocationClientStatus, end: EndCause) throws {
     var (web, job, old) = try training()
-    try web.cluster.report(old.id, .complete, cause: end)
+    try web.cluster.report(old.id, status, cause: end)
     try web.decideDisks()
 
     job.editGroup { $0.checkpoint?.attempts = 5 }
     try web.run(job)
     #expect(web.live.count == 1)
     try web.decideDisks()
-    #expect((web.live.first?.diskOrder?.source == old.id) == (end == .timedOut))
+    #expect((web.live.first?.diskOrder?.source == old.id) == (end != .succeeded))
+  }
+
+  @Test(arguments: [false, true]) func otherBatchWorkThatHasEndedKeepsOnlyARequiredDisk(required: Bool) throws {
+    var batch = job("a", required: required)
+    batch.type = .batch
+    batch.update = nil
+    batch.editGroup { $0.update = nil }
+    var (web, old) = try adopted(batch)
+    try web.cluster.report(old.id, .lost, cause: .interrupted)
+    try web.decideDisks()
+
+    batch.priority = 60
+    try web.run(batch)
+    #expect(web.live.count == 1)
+    try web.decideDisks()
+    #expect((web.live.first?.diskOrder?.source == old.id) == required)
   }
 
   @Test func aSecondUpdateWaitsForTheCapacityOnTheNodeOfItsDisk() throws {
