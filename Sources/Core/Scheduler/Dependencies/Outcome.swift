@@ -15,6 +15,10 @@ package enum Outcome: Equatable {
       self = .waiting("is not registered")
       return
     }
+    if goal == .healthy, let undone = Self.rolledBackVersion(of: stored, after: waitStart, state) {
+      self = .impossible("was rolled back, because the deployment of version \(undone) failed")
+      return
+    }
     guard stored.spec.value.launchesChildren else {
       self = Self.ofRun(stored, goal, state)
       return
@@ -31,6 +35,19 @@ package enum Outcome: Equatable {
     } else {
       self = .waiting("has launched nothing")
     }
+  }
+
+  /// Returns the version that `auto_revert` has undone since a log index, if the job still runs that rollback.
+  ///
+  /// A failure and its rollback are one log entry, so the job's current deployment is never seen to fail. The restored version
+  /// gets healthy, but it is not the version that was waited for.
+  private static func rolledBackVersion(of stored: StoredJob, after index: UInt64, _ state: StateReader) -> UInt64? {
+    let job: Job = stored.spec.value
+    guard job.jobModifyIndex ?? 0 > index else { return nil }
+
+    return state.deployments(ofJob: stored.key).lazy.map(\.value).first {
+      $0.wasRolledBack && $0.jobCreateIndex == job.createIndex && $0.jobVersion &+ 1 == job.version
+    }?.jobVersion
   }
 
   private static func ofLaunches(
@@ -68,13 +85,28 @@ package enum Outcome: Equatable {
     if job.isLongRunning, !stored.isStopped, job.taskGroups.allSatisfy({ $0.count == 0 }) {
       return .waiting("is scaled to 0")
     }
-    let isReached: Bool = job.taskGroups.allSatisfy { reaches(goal, $0, of: job, byGroup[$0.name] ?? [], state) }
+    let isReached: Bool =
+      !isBeingUpdated(stored, all, state)
+      && job.taskGroups.allSatisfy { reaches(goal, $0, of: job, byGroup[$0.name] ?? [], state) }
     if isReached, !stored.isHeldByDependency, !(stored.isStopped && job.isLongRunning) { return .met }
     // Its node may yet report that the work ended before the stop arrived.
     if goal == .successful, all.contains(where: { willReport($0.value, state) }) { return .waiting("is stopping") }
     if stored.isStopped { return .impossible("was stopped") }
     if stored.status == .dead { return failure(of: job, all) }
     return ofDeployment(of: stored.key, state)
+  }
+
+  /// Whether an update has yet to replace some allocations. Until then, canaries or a system job's first nodes can be all
+  /// that there is of the current version, and their health would pass for the job's.
+  private static func isBeingUpdated(
+    _ stored: StoredJob, _ allocations: [Shared<StoredAllocation>], _ state: StateReader
+  ) -> Bool {
+    let job: Job = stored.spec.value
+
+    // A deployment can succeed without some nodes, which then keep the earlier version.
+    guard job.isLongRunning, state.currentDeployment(ofJob: stored.key)?.status != .successful else { return false }
+
+    return allocations.contains { !$0.value.runs(job) && !$0.value.isTerminal && $0.value.clientStatus != .unknown }
   }
 
   private static func willReport(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {

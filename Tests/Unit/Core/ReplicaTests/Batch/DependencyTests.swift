@@ -223,6 +223,50 @@ import Testing
     #expect(cluster.running("app").map(\.job.value.version) == [9, 9, 9] && cluster.violations == [])
   }
 
+  @Test(arguments: ["service", "system"]) func aJobIsNotHealthyBeforeItsUpdateHasReachedAllAllocations(type: String)
+    throws
+  {
+    var cluster = PlayedCluster.batch(nodes: 3)
+    let update = type == "service" ? "canary = 1" : "max_parallel = 1"
+    var database = Jobfile(id: "db", type: type, group: "update {\n\(update)\n}")
+    try cluster.submit(database)
+    cluster.run(for: .minutes(2))
+
+    database.task = "env { V = 1 }"
+    try cluster.submit(database, work("report", job: after("job", "db", "healthy")))
+    cluster.run(for: .minutes(5))
+
+    if type == "service" {
+      #expect(!cluster.started.contains("report"))
+      var promotion = DeploymentPromotion()
+      promotion.deployment = try #require(cluster.deployment("db")).id
+      let job = try #require(cluster.stored("db")).spec.value
+      promotion.evaluations = [Evaluation(of: job, because: .deploymentWatcher, random: &cluster.random)]
+      cluster.propose(.deploymentPromotion(promotion))
+      cluster.run(for: .minutes(2))
+    }
+    #expect(cluster.started.last == "report")
+  }
+
+  @Test func aRollbackFailsTheWaitForAHealthyService() throws {
+    var cluster = PlayedCluster.batch()
+    var database = Jobfile(id: "db", group: "update {\nauto_revert = true\n}")
+    try cluster.submit(database)
+    cluster.run(for: .minutes(2))
+
+    let report: Jobfile = work("report", job: after("job", "db", "healthy"))
+    database.task = #"env { CONDUCT = "fails" }"#
+    try cluster.submit(database, report)
+    cluster.run(for: .minutes(15))
+    try #require(cluster.stored("db")?.spec.value.version == 2)
+    #expect(!cluster.started.contains("report") && cluster.health("report").reason.contains("was rolled back"))
+
+    // Another try goes by the restored version.
+    try cluster.submit(report)
+    cluster.run(for: .minutes(2))
+    #expect(cluster.started.last == "report")
+  }
+
   @Test func aCycleOfJobsIsFound() throws {
     var cluster = PlayedCluster.batch()
     try cluster.submit(work("a", job: after("job", "b")), work("b", group: after("job", "c")))
