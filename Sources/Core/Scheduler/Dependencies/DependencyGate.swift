@@ -31,7 +31,7 @@ public struct DependencyGate {
     }
     if let dependency = job.dependency {
       // A rollback does not wait.
-      if state.isReturn(job, after: state.latestDeployment(ofJob: stored.key)?.value) {
+      if state.isReturn(job, after: state.latestDeployment(ofJob: stored.key)?.value) || stored.withdrawsHeldUpdate {
         progress.released[DependencyProgress.wholeJob] = true
       }
       decide(dependency, of: DependencyProgress.wholeJob)
@@ -191,6 +191,18 @@ public struct DependencyGate {
 }
 
 extension StoredJob {
+  /// Whether the current version goes back to the version that has kept running while an update waited. That starts nothing
+  /// new. If it waited too, a failed migration would leave the service degraded and refusing to scale, even after a revert.
+  fileprivate var withdrawsHeldUpdate: Bool {
+    guard spec.value.isLongRunning, let number = dependencies?.value.precedingVersion, let running = version(number)
+    else { return false }
+
+    let followsUpdate: Bool = number &+ 1 != spec.value.version
+    let hasSameImages: Bool =
+      spec.value.taskGroups.map(\.pinnedImages) == running.spec.value.taskGroups.map(\.pinnedImages)
+    return followsUpdate && hasSameImages && repeats(running)
+  }
+
   fileprivate var hasUndecidedDependency: Bool {
     guard let progress = dependencies?.value else { return false }
     return spec.value.taskGroups.lazy.compactMap { progress.block(holding: $0, of: spec.value) }

@@ -267,6 +267,26 @@ import Testing
     #expect(cluster.started.last == "report")
   }
 
+  @Test func goingBackToTheRunningVersionDoesNotWaitForAFailedMigration() throws {
+    var cluster = PlayedCluster.batch()
+    let first = Jobfile(id: "app", job: after("job", "migrate"))
+    try cluster.submit(work("migrate"), first)
+    cluster.run(for: .minutes(3))
+
+    var second = first
+    second.task = "env { V = 1 }"
+    try cluster.submit(work("migrate", fails: true), second)
+    cluster.run(for: .minutes(5))
+    try #require(cluster.health("app").waitReason == .dependencyFailed)
+
+    try cluster.submit(first)
+    cluster.run(for: .minutes(1))
+    #expect(cluster.health("app").status == .healthy && cluster.started.count { $0 == "app" } == 1)
+
+    try cluster.submit(second)
+    #expect(cluster.health("app").waitReason == .dependencyFailed)
+  }
+
   @Test func aCycleOfJobsIsFound() throws {
     var cluster = PlayedCluster.batch()
     try cluster.submit(work("a", job: after("job", "b")), work("b", group: after("job", "c")))
