@@ -56,7 +56,7 @@ package enum Outcome: Equatable {
     let ofLast: Outcome = ofRun(last, goal, state)
     guard ofLast == .met else { return ofLast }
 
-    for launch in awaited {
+    for launch in awaited where !wasRetried(launch, state) {
       switch ofRun(launch, goal, state) {
       case .met: continue
       case .waiting(let clause): return .waiting("has a launch, \"\(launch.key.id)\", that \(clause)")
@@ -66,6 +66,14 @@ package enum Outcome: Equatable {
       }
     }
     return .met
+  }
+
+  /// Whether the launch is a row of a sweep that `-retry-failed` has dispatched again. The retry decides in its place.
+  private static func wasRetried(_ launch: StoredJob, _ state: StateReader) -> Bool {
+    guard let parent = launch.spec.value.parentKey,
+      let token = launch.spec.value.dispatchIdempotencyToken.flatMap(Sweep.tokenOfRetry(after:))
+    else { return false }
+    return state.child(of: parent, withToken: token) != nil
   }
 
   package static func ofRun(_ stored: StoredJob, _ goal: Prerequisite.Goal, _ state: StateReader) -> Outcome {

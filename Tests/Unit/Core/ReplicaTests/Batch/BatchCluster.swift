@@ -62,10 +62,11 @@ extension PlayedCluster {
     }
   }
 
-  mutating func dispatch(_ parent: String, as id: String) {
+  mutating func dispatch(_ parent: String, as id: String, token: String = "") {
     guard var job = stored(parent)?.spec.value else { return }
     var launch = ChildJobLaunch()
     (launch.namespace, launch.parentID, launch.childID, job.id) = ("default", parent, id, id)
+    launch.idempotencyToken = token
     launch.evaluations = [Evaluation(of: job, because: .jobRegister, random: &random)]
     propose(.childJobLaunch(launch))
   }

@@ -287,6 +287,20 @@ import Testing
     #expect(cluster.health("app").waitReason == .dependencyFailed)
   }
 
+  @Test(arguments: ["a", "b"]) func aFailedRowDoesNotCountOnceItIsRetried(retriedRow: String) throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(work("p", fails: true, job: "parameterized {}"), work("merge", job: after("job", "p")))
+    cluster.dispatch("p", as: "p/bad", token: Sweep.token(ofRow: "a", launch: 1))
+    try cluster.submit(work("p", seconds: 600, job: "parameterized {}"))
+    cluster.dispatch("p", as: "p/slow", token: Sweep.token(ofRow: "b", launch: 1))
+    cluster.run(for: .minutes(5))
+    try #require(cluster.health("p/bad").status == .failed)
+
+    cluster.dispatch("p", as: "p/retry", token: Sweep.token(ofRow: retriedRow, launch: 2))
+    cluster.run(for: .minutes(15))
+    #expect(cluster.health("merge").status == (retriedRow == "a" ? .complete : .failed))
+  }
+
   @Test func aCycleOfJobsIsFound() throws {
     var cluster = PlayedCluster.batch()
     try cluster.submit(work("a", job: after("job", "b")), work("b", group: after("job", "c")))

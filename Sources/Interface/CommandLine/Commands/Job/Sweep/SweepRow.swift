@@ -36,7 +36,7 @@ struct SweepRow: Sendable {
   }
 
   /// The servers launch one job for each token, however often it is asked for.
-  func idempotencyToken(launch number: Int) -> String { "\(Sweep.tokenPrefix)\(key)-\(number)" }
+  func idempotencyToken(launch number: Int) -> String { Sweep.token(ofRow: key, launch: number) }
 
   /// Lists of jobs show no tokens, so the job's ID says the same.
   func idPrefixTemplate(launch number: Int) -> String { "\(Self.idPrefix)\(key)-\(number)" }
