@@ -74,7 +74,8 @@ extension TaskEvent {
 
   package static func deviceTrouble(_ text: String, at time: Timestamp) -> TaskEvent { driverMessage(text, at: time) }
 
-  static func deviceFailed(_ problem: String, cause: String, severity: String, at time: Timestamp) -> TaskEvent {
+  package static func deviceFailed(_ problem: String, cause: String, severity: String, at time: Timestamp) -> TaskEvent
+  {
     var event: TaskEvent = driverMessage("\(problem); the task cannot run here", at: time)
     event.details["device_error"] = problem
     event.details["device_cause"] = cause

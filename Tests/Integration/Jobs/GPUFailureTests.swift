@@ -80,6 +80,30 @@ import Testing
     }
   }
 
+  @Test func aGangUsesNoAttemptWhenAPeerNoticesTheFaultFirst() async throws {
+    try await Scratch.with { scratch in
+      let host = try await StandInGPUs(scratch, gpus("", "", ""))
+      let agent = try await host.agent()
+      let gang: String = job("train", "echo $NVIDIA_VISIBLE_DEVICES; exec sleep 86400", count: 2)
+        .replacing(#"type = "batch""#, with: "type = \"batch\"\ngang = true")
+      func members() async throws -> [String: Allocation] {
+        var byDevice: [String: Allocation] = [:]
+        for member in try await agent.allocations(of: "train") where member.status == "running" {
+          if let device = try? await agent.log(member, "train") { byDevice[device] = member }
+        }
+        return byDevice
+      }
+
+      try await agent.submit("train", gang)
+      try await until("both members run") { try await members().keys.sorted() == ["GPU-0\n", "GPU-1\n"] }
+      let peer: Allocation = try #require(try await members()["GPU-1\n"])
+
+      try host.set(gpus("sensors=999", "", ""))
+      try await agent.succeeds("alloc", "signal", "-s", "SIGKILL", peer.id)
+      try await until("the gang has moved") { try await members().keys.sorted() == ["GPU-1\n", "GPU-2\n"] }
+    }
+  }
+
   @Test func checksAndQuickFailuresTakeAGPUOutOfService() async throws {
     try await Scratch.with { scratch in
       let host = try await StandInGPUs(scratch, gpus("", ""))

@@ -15,16 +15,27 @@ package enum DeviceFaults {
   /// A fault that comes later than this after a rescheduling may well be the hardware's.
   private static let relapsePeriod: Nanoseconds = .hours(1)
 
-  /// Returns the report as it is to be stored: unchanged, or as a failure if the instance has no excuse left.
+  /// Returns the report as it is to be stored: with a fault, it is an interruption while the instance has an excuse left,
+  /// and then a failure.
   package static func judge(
     _ report: AllocationStatusChange, of allocation: StoredAllocation, in state: StateReader
   ) -> AllocationStatusChange {
-    guard report.endCause == .interrupted, !allocation.isClientTerminal else { return report }
+    // The peers of a member fail within milliseconds of it, so the gang's stop often overtakes the probe of its device.
+    let isOvertaken: Bool = report.endCause == .stopped && allocation.stopReason == .gangBroken
+    guard report.endCause == .interrupted || isOvertaken, !allocation.isClientTerminal else { return report }
 
     // A report leaves out the task states that are stored already.
     let tasks: [String: TaskState] = report.taskStates.isEmpty ? allocation.taskStates : report.taskStates
-    guard let problem = fault(among: tasks), excuses(before: allocation, in: state) >= mostExcuses else {
-      return report
+    guard let problem = fault(among: tasks) else { return report }
+
+    if excuses(before: allocation, in: state) < mostExcuses {
+      guard isOvertaken else { return report }
+
+      var interruption: AllocationStatusChange = report
+      interruption.clientStatus = .lost
+      interruption.clientDescription = LegacyText.interrupted
+      interruption.endCause = .interrupted
+      return interruption
     }
 
     var failure: AllocationStatusChange = report

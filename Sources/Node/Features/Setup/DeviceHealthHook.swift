@@ -18,6 +18,7 @@ final class DeviceHealthHook: TaskHook {
   private var probation: Task<Void, Never>?
   /// What the task's events last said of each device.
   private var reported: [String: DeviceProblem] = [:]
+  private var hasMoved: Bool = false
 
   init(_ devices: DeviceManager) { self.devices = devices }
 
@@ -68,7 +69,12 @@ final class DeviceHealthHook: TaskHook {
   func isExiting(_ task: HookTask, with outcome: TaskOutcome, in context: isolated any HookContext) async {
     probation?.cancel()
     let ids: [String] = context.deviceIDs(of: task)
-    guard !ids.isEmpty, let machine = context.machine.members[task.name]?.machine, !machine.killAsked else { return }
+    guard !ids.isEmpty, let machine = context.machine.members[task.name]?.machine else { return }
+    if machine.killAsked {
+      // A gang is stopped as soon as one member fails. That may be a peer which has only noticed this member's fault first.
+      if context.plan.job.gang == true, !hasMoved { await moveIfFaulty(task, in: context) }
+      return
+    }
     guard let run = machine.run(endedBy: .exited(outcome), now: outcome.time) else { return }
 
     if run.outcome == RunOutcome.succeeded.rawValue {
@@ -76,11 +82,18 @@ final class DeviceHealthHook: TaskHook {
     }
     guard run.outcome == RunOutcome.failed.rawValue else { return }
 
+    await moveIfFaulty(task, in: context)
+    if !hasMoved, run.finishedAt - run.startedAt < DeviceWork.probation {
+      await devices.record(context.work(of: task), on: ids, succeeded: false)
+    }
+  }
+
+  private func moveIfFaulty(_ task: HookTask, in context: isolated any HookContext) async {
+    let ids: [String] = context.deviceIDs(of: task)
     await devices.probe(ids)
+
     if let (id, problem) = Self.worst(await devices.announcedProblems(of: ids)), problem.severity >= .faulty {
       move(task, from: id, problem, in: context)
-    } else if run.finishedAt - run.startedAt < DeviceWork.probation {
-      await devices.record(context.work(of: task), on: ids, succeeded: false)
     }
   }
 
@@ -129,10 +142,20 @@ final class DeviceHealthHook: TaskHook {
   }
 
   private func move(_ task: HookTask, from id: String, _ problem: DeviceProblem, in context: isolated any HookContext) {
+    if hasMoved { return }
+    hasMoved = true
+
     let message: String = context.describe(problem, of: id, heldBy: task)
+    let severity: String = problem.severity.rawValue
     context.log.warn("stopping a task whose device cannot be used", ["task": task.name, "problem": message])
-    context.handle(
-      .deviceFailed(task: task.name, problem: message, cause: problem.cause, severity: problem.severity.rawValue))
+
+    // A task that is being stopped already only gets the event, from which the servers learn of the fault.
+    if context.machine.members[task.name]?.machine.killAsked == true {
+      let now: Timestamp = Moment.now.wall
+      context.report(.deviceFailed(message, cause: problem.cause, severity: severity, at: now), of: task.name)
+    } else {
+      context.handle(.deviceFailed(task: task.name, problem: message, cause: problem.cause, severity: severity))
+    }
   }
 
   private static func worst(_ problems: [String: DeviceProblem]) -> (key: String, value: DeviceProblem)? {

@@ -24,7 +24,7 @@ import Testing
   /// Reports, as their nodes would, that these instances have lost their devices.
   private func breakDevices(
     of indexes: [UInt32], hasStarted: Bool = true, cause: String = "xid", severity: String = "fatal",
-    in cluster: inout PlayedCluster
+    afterPeer peer: StoredAllocation? = nil, in cluster: inout PlayedCluster
   ) throws {
     var task = TaskState()
     task.state = .dead
@@ -33,13 +33,20 @@ import Testing
     task.events = [TaskEvent(.driver, time: 0, message: "", details: details)]
     if hasStarted { task.startedAt = cluster.now }
 
+    let broken = try indexes.map { index in try #require(cluster.running("train").first { $0.nameIndex == index }) }
+    if let peer {
+      // The servers stop the others, whose nodes have not reported anything yet.
+      for allocation in broken { cluster.clients[allocation.nodeID]?.runs[allocation.id]?.phase = .stopping }
+      cluster.end(peer.id, on: peer.nodeID, failed: true)
+      cluster.run(for: .seconds(2))
+    }
+
     var batch = AllocationUpdateBatch()
-    for index in indexes {
-      let allocation = try #require(cluster.running("train").first { $0.nameIndex == index })
+    for allocation in broken {
       var change = AllocationStatusChange()
       change.id = allocation.id
-      change.clientStatus = .lost
-      change.endCause = .interrupted
+      change.clientStatus = peer == nil ? .lost : .complete
+      change.endCause = peer == nil ? .interrupted : .stopped
       change.taskStates = ["task": task]
       cluster.clients[allocation.nodeID]?.runs[allocation.id]?.phase = .ended
       batch.add([change], from: allocation.nodeID, cluster.reader)
@@ -65,6 +72,17 @@ import Testing
     for indexes: [UInt32] in [[0, 1], [0], [1]] { try breakDevices(of: indexes, in: &cluster) }
 
     #expect(cluster.running("train").count == (gang ? 0 : 2))
+  }
+
+  @Test func aGangIsExcusedTwiceAlthoughAPeerFailsFirst() throws {
+    let job = work("train", slots: 3, count: 2, seconds: 90_000, job: "gang = true\nreschedule { attempts = 0 }")
+    var cluster = try cluster(running: job)
+
+    for runningAfterwards in [2, 2, 0] {
+      let peer = try #require(cluster.running("train").first { $0.nameIndex == 1 })
+      try breakDevices(of: [0], afterPeer: peer, in: &cluster)
+      #expect(cluster.running("train").count == runningAfterwards)
+    }
   }
 
   @Test func aTaskThatNeverStartedNeedsNoExcuse() throws {
