@@ -102,9 +102,10 @@ extension JobHealth {
   /// A periodic job does as its last launch does, or the one before while that has no outcome.
   private mutating func judgeLaunches(of parent: StoredJob, _ state: StateReader, _ waits: WaitReport) {
     let key: JobKey = parent.key
-    // Not by their ids, which end in the time of a clock that may have been wrong.
+    // Without those of a purged job. Not by their ids, which end in the time of a clock that may have been wrong.
     let launches: [StoredJob] = (state.jobsByParent[key] ?? OrderedTable())
       .compactMap { state.job(JobKey(key.namespace, $0.key.text)) }
+      .filter { $0.spec.value.createIndex ?? 0 > parent.spec.value.createIndex ?? 0 }
       .sorted { ($0.spec.value.createIndex ?? 0) < ($1.spec.value.createIndex ?? 0) }
 
     // After `job periodic force`, the launch that holds up the schedule is not the last, and the last may have succeeded.
@@ -137,6 +138,8 @@ extension JobHealth {
           "later launches are skipped until it ends; `serai job stop \(launch.key.asCommandTarget)` ends it"
         reason = "launch \"\(launch.key.id)\" still runs, and \(skipping)"
         health.reason += "; " + skipping
+      } else if isOverdue, launch.key == unfinished?.key {
+        reason = "launch \"\(launch.key.id)\" is still stopping, and later launches are skipped until it has stopped"
       }
 
       if health.status == .running || health.status == .starting { continue }

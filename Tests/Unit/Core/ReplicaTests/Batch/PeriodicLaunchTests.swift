@@ -49,11 +49,27 @@ import Testing
     cluster.stop(first.jobKey.id)
     cluster.run(for: .minutes(2))
     #expect(cluster.started.count == 1)
+    #expect(cluster.health(key.id).reason.contains("is still stopping"))
 
     cluster.clients[first.nodeID]?.hasNews = false
     cluster.tell(first.nodeID)
     cluster.run(for: .minutes(2))
     #expect(cluster.started.count == 2)
+  }
+
+  @Test func theFailedLaunchOfAPurgedJobIsNotItsSuccessors() throws {
+    var cluster = PlayedCluster.batch()
+    let nightly = "periodic { crons = [\"0 0 1 1 *\"] }"
+    try cluster.submit(work(key.id, fails: true, job: nightly))
+    let job = try #require(cluster.stored(key.id)).spec.value
+    let forced = PeriodicLaunches.launch(job, key, at: cluster.now, cluster.reader, random: &cluster.random)
+    cluster.propose(.childJobLaunch(forced))
+    cluster.run(for: .minutes(5))
+    try #require(cluster.health(key.id).status == .failing)
+
+    cluster.stop(key.id, purge: true)
+    try cluster.submit(work(key.id, job: nightly))
+    #expect(cluster.health(key.id).status == .active)
   }
 
   @Test func aSysbatchLaunchThatFoundNoNodeDoesNotBlameTheNodes() throws {
