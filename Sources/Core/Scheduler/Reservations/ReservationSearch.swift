@@ -41,7 +41,10 @@ struct ReservationSearch {
 
     if let found = probe(present) {
       guard isRestartingGang else { return nil }
-      reservation.start = cluster.now
+
+      // The gang may have a reschedule delay to wait out.
+      let due: Timestamp? = cluster.state.reader.pendingEvaluations(ofJob: job.key).compactMap(\.value.waitUntil).min()
+      reservation.start = max(due ?? cluster.now, cluster.now)
       reservation.claims = claims(of: found.instances, present) { $0.plan(at: cluster.now, on: $1, present) }
       return reservation
     }

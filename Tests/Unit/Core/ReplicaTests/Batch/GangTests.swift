@@ -99,6 +99,16 @@ import Testing
     #expect(cluster.running("train").count == (keeps ? 2 : 0))
   }
 
+  @Test func aRestartIsExpectedAtTheEndOfItsDelay() throws {
+    var cluster = try running(training("gang = true\nreschedule { delay = \"55s\" }"))
+    let earliest: Timestamp = cluster.now + .seconds(55)
+    let member = try #require(cluster.running("train").first)
+    cluster.end(member.id, on: member.nodeID, failed: true)
+    cluster.run(for: .seconds(40))
+
+    #expect(try #require(cluster.line.first).expectedStart >= earliest.nanoseconds)
+  }
+
   @Test func aRestartComesBeforeTheReservationOfALaterJob() throws {
     var cluster = PlayedCluster.batch(nodes: 2)
     try cluster.submit(training(), work("holder", slots: 2), work("last", slots: 3))
