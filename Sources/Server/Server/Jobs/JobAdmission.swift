@@ -278,13 +278,11 @@ private func checkTransition(from current: Job, to job: Job) throws(ServerError)
   let (old, new) = (current.type ?? .service, job.type ?? .service)
   if old != new { throw refuse("can't change the type of job \"\(job.id)\" from \"\(old)\" to \"\(new)\"") }
   if (current.periodic != nil) != (job.periodic != nil) {
-    throw refuse(
-      "can't make job \"\(job.id)\" \(job.periodic == nil ? "non-periodic" : "periodic"), which it is not now")
+    throw refuse("can't make job \"\(job.id)\" \(job.periodic == nil ? "non-periodic" : "periodic")")
   }
   if (current.parameterizedJob != nil) != (job.parameterizedJob != nil) {
     throw refuse(
-      "can't make job \"\(job.id)\" \(job.parameterizedJob == nil ? "non-parameterized" : "parameterized"), which it is "
-        + "not now")
+      "can't make job \"\(job.id)\" \(job.parameterizedJob == nil ? "non-parameterized" : "parameterized")")
   }
 }
 
