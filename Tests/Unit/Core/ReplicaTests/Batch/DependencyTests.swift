@@ -223,6 +223,84 @@ import Testing
     #expect(cluster.running("app").map(\.job.value.version) == [9, 9, 9] && cluster.violations == [])
   }
 
+  @Test(arguments: ["service", "system"]) func aJobIsNotHealthyBeforeItsUpdateHasReachedAllAllocations(type: String)
+    throws
+  {
+    var cluster = PlayedCluster.batch(nodes: 3)
+    let update = type == "service" ? "canary = 1" : "max_parallel = 1"
+    var database = Jobfile(id: "db", type: type, group: "update {\n\(update)\n}")
+    try cluster.submit(database)
+    cluster.run(for: .minutes(2))
+
+    database.task = "env { V = 1 }"
+    try cluster.submit(database, work("report", job: after("job", "db", "healthy")))
+    cluster.run(for: .minutes(5))
+
+    if type == "service" {
+      #expect(!cluster.started.contains("report"))
+      var promotion = DeploymentPromotion()
+      promotion.deployment = try #require(cluster.deployment("db")).id
+      let job = try #require(cluster.stored("db")).spec.value
+      promotion.evaluations = [Evaluation(of: job, because: .deploymentWatcher, random: &cluster.random)]
+      cluster.propose(.deploymentPromotion(promotion))
+      cluster.run(for: .minutes(2))
+    }
+    #expect(cluster.started.last == "report")
+  }
+
+  @Test func aRollbackFailsTheWaitForAHealthyService() throws {
+    var cluster = PlayedCluster.batch()
+    var database = Jobfile(id: "db", group: "update {\nauto_revert = true\n}")
+    try cluster.submit(database)
+    cluster.run(for: .minutes(2))
+
+    let report: Jobfile = work("report", job: after("job", "db", "healthy"))
+    database.task = #"env { CONDUCT = "fails" }"#
+    try cluster.submit(database, report)
+    cluster.run(for: .minutes(15))
+    try #require(cluster.stored("db")?.spec.value.version == 2)
+    #expect(!cluster.started.contains("report") && cluster.health("report").reason.contains("was rolled back"))
+
+    // Another try goes by the restored version.
+    try cluster.submit(report)
+    cluster.run(for: .minutes(2))
+    #expect(cluster.started.last == "report")
+  }
+
+  @Test func goingBackToTheRunningVersionDoesNotWaitForAFailedMigration() throws {
+    var cluster = PlayedCluster.batch()
+    let first = Jobfile(id: "app", job: after("job", "migrate"))
+    try cluster.submit(work("migrate"), first)
+    cluster.run(for: .minutes(3))
+
+    var second = first
+    second.task = "env { V = 1 }"
+    try cluster.submit(work("migrate", fails: true), second)
+    cluster.run(for: .minutes(5))
+    try #require(cluster.health("app").waitReason == .dependencyFailed)
+
+    try cluster.submit(first)
+    cluster.run(for: .minutes(1))
+    #expect(cluster.health("app").status == .healthy && cluster.started.count { $0 == "app" } == 1)
+
+    try cluster.submit(second)
+    #expect(cluster.health("app").waitReason == .dependencyFailed)
+  }
+
+  @Test(arguments: ["a", "b"]) func aFailedRowDoesNotCountOnceItIsRetried(retriedRow: String) throws {
+    var cluster = PlayedCluster.batch()
+    try cluster.submit(work("p", fails: true, job: "parameterized {}"), work("merge", job: after("job", "p")))
+    cluster.dispatch("p", as: "p/bad", token: Sweep.token(ofRow: "a", launch: 1))
+    try cluster.submit(work("p", seconds: 600, job: "parameterized {}"))
+    cluster.dispatch("p", as: "p/slow", token: Sweep.token(ofRow: "b", launch: 1))
+    cluster.run(for: .minutes(5))
+    try #require(cluster.health("p/bad").status == .failed)
+
+    cluster.dispatch("p", as: "p/retry", token: Sweep.token(ofRow: retriedRow, launch: 2))
+    cluster.run(for: .minutes(15))
+    #expect(cluster.health("merge").status == (retriedRow == "a" ? .complete : .failed))
+  }
+
   @Test func aCycleOfJobsIsFound() throws {
     var cluster = PlayedCluster.batch()
     try cluster.submit(work("a", job: after("job", "b")), work("b", group: after("job", "c")))
