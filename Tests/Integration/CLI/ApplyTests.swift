@@ -268,7 +268,7 @@ import Testing
     }
   }
 
-  @Test func aChangeThatTheDiffDoesNotListIsApplied() async throws {
+  @Test func anEmptyValueAndAnotherOrderAreListedAndApplied() async throws {
     try await withSite { agent, site in
       func write(meta: [String], rules: [String], pools: String) throws {
         let constraints = rules.map { "constraint {\n attribute = \"${meta.\($0)}\"\n value = \"yes\"\n}\n" }
@@ -277,20 +277,21 @@ import Testing
         try agent.scratch.write(
           "site/shop.hcl", "name = \"shop\"\nnode_pool_config {\n default = \"default\"\n\(pools)\n}")
       }
-      func expectApplied(version: JSONValue) async throws {
-        try await agent.succeeds("apply", "-detach", site)
+      func expectApplied(version: JSONValue, listing change: String) async throws {
+        #expect(try await agent.succeeds("apply", "-detach", site).contains(change))
         #expect(try await agent.get("/v1/job/web")["Version"] == version)
         #expect(try await agent.succeeds("apply", "-dry-run", site).contains("No changes"))
       }
 
       try write(meta: ["a = \"1\""], rules: ["x", "y"], pools: "")
-      try await expectApplied(version: 0)
+      try await expectApplied(version: 0, listing: "+ Job")
 
       try write(meta: ["a = \"1\"", "b = \"\""], rules: ["x", "y"], pools: "")
-      try await expectApplied(version: 1)
+      try await expectApplied(version: 1, listing: "+ TaskGroups[0].Meta.b: \"\"")
+      #expect(try await agent.succeeds("job", "history", "-p", "web").contains("TaskGroups[0].Meta.b"))
 
       try write(meta: ["a = \"1\"", "b = \"\""], rules: ["y", "x"], pools: "allowed = []")
-      try await expectApplied(version: 2)
+      try await expectApplied(version: 2, listing: "+ NodePoolConfiguration.Allowed: \"[]\"")
       #expect(try await agent.get("/v1/namespace/shop")["NodePoolConfiguration"]?["Allowed"] == [])
     }
   }

@@ -302,7 +302,7 @@ private let jobVersions: @Sendable (APIRequest, APIContext) async throws -> HTTP
 extension StoredJob {
   /// The difference of two of its versions, with the tags that stood for other digests.
   fileprivate func diff(from old: Job, to new: Job) -> JobDiff {
-    var diff: JobDiff = JobDiff(from: old, to: new)
+    var diff: JobDiff = .betweenVersions(old, new)
     let before: Job? = version(old.version ?? 0)?.reverted
     for group in version(new.version ?? 0)?.reverted.taskGroups ?? [] {
       for (image, digest) in group.pinnedImages.sorted(by: { $0.key < $1.key }) {

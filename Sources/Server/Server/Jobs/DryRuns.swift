@@ -204,9 +204,8 @@ private func planResponse(
   }
   guard withDiff, !shouldStop() else { return response }
   // A stopped job that is to run is compared with nothing, like a new one.
-  response.diff = JobDiff(from: current.flatMap { $0.isStopped && job.stop != true ? nil : $0.spec.value }, to: job)
+  response.diff = .betweenVersions(current.flatMap { $0.isStopped && job.stop != true ? nil : $0.spec.value }, job)
   if let annotations = response.annotations { response.diff?.annotate(with: annotations) }
-  response.hasUnlistedChanges = response.diff?.type == DiffType.none && current?.isUnchanged(by: job) == false
   return response
 }
 

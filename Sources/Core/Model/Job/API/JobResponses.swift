@@ -71,9 +71,6 @@ public struct JobPlanResponse: Record {
   public var createdEvals: [Evaluation] = []
   /// Difference to the running version; absent unless asked for.
   @Indirect public var diff: JobDiff?
-  /// Registering makes a new version although `diff` is empty. The diff takes an empty value for an absent value, and ignores
-  /// the order of blocks.
-  public var hasUnlistedChanges: Bool = false
   /// When a periodic job would be launched next; zero for other jobs.
   public var nextPeriodicLaunch: Timestamp = .zeroValue
   /// What is allowed and probably not meant, one a line.
@@ -95,7 +92,6 @@ public struct JobPlanResponse: Record {
     v.field(7, "Warnings", &warnings)
     v.field(8, "Index", &index)
     v.field(150, "WaitReasons", &waitReasons, .omitEmpty)
-    v.field(151, "HasUnlistedChanges", &hasUnlistedChanges, .omitEmpty)
   }
 }
 

@@ -70,7 +70,8 @@ extension DiffType {
 }
 
 extension FieldDiff {
-  init(_ change: FieldChange) {
+  /// A changed field in the form of the API.
+  public init(_ change: FieldChange) {
     self.init()
     type = DiffType(change.kind)
     name = change.name

@@ -56,7 +56,7 @@ struct PlannedJob {
     return "its update could not be prepared"
   }
 
-  var isChanged: Bool { plan?.diff?.type != DiffType.none || plan?.hasUnlistedChanges == true }
+  var isChanged: Bool { plan?.diff?.type != DiffType.none }
   var isNew: Bool { current == nil || current?.stop == true }
 
   /// Whether other jobs would keep it from starting. A stage that waits for the job's own groups does not count.

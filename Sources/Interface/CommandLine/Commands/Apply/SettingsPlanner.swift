@@ -212,23 +212,12 @@ struct SettingsPlanner {
 
     // The diff takes an empty value for an absent value. But `allowed = []` forbids the pools that its absence allows.
     if difference.kind == .none, isStoredAsWritten, let old {
-      difference.fields = try Self.differingMembers(from: old, to: new)
+      difference.fields = try FieldChange.exactChanges(from: old, to: new, skipping: Self.bookkeeping)
       if !difference.fields.isEmpty { difference.kind = .edited }
     }
 
     return difference.kind == .none
       ? nil : SettingChange(title: title, path: path, difference: difference, apply: apply)
-  }
-
-  /// Each member that differs in any way, as JSON.
-  private static func differingMembers<Value: FieldValue>(from old: Value, to new: Value) throws -> [FieldChange] {
-    let before = try JSON.decode(JSONValue.self, from: JSON.encode(old))
-    let after = try JSON.decode(JSONValue.self, from: JSON.encode(new))
-    let names = Set([before, after].flatMap { $0.objectValue?.keys ?? [] }).subtracting(bookkeeping)
-
-    return names.sorted().filter { before[$0] != after[$0] }.map {
-      FieldChange(name: $0, old: JSON.text(before[$0] ?? .null), new: JSON.text(after[$0] ?? .null))
-    }
   }
 
   /// The lines that go and come. Line ends alone are no difference.

@@ -187,9 +187,6 @@ func printPlan(_ response: JobPlanResponse, _ invocation: Invocation) {
     terminal.print(
       DiffText(terminal: terminal, verbose: invocation.has("verbose")).text(
         for: diff, annotations: response.annotations))
-    if response.hasUnlistedChanges {
-      terminal.print("The job changes in a way that is not listed, such as an empty value or the order of blocks.\n")
-    }
   }
   terminal.print(terminal.bold("Scheduler dry-run:"))
   if response.failedTGAllocs.isEmpty, let warning = planWarning(for: Array(response.waitReasons.values)) {

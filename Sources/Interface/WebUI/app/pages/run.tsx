@@ -23,7 +23,6 @@ interface Plan {
   Warnings: string;
   FailedTGAllocs: Dictionary<PlacementMetric>;
   WaitReasons?: Dictionary<string>;
-  HasUnlistedChanges?: boolean;
   Annotations: { DesiredTGUpdates: Dictionary<Record<string, number>>; PreemptedAllocs: List<AllocationStub> } | null;
 }
 
@@ -218,11 +217,7 @@ function planView(draft: Draft, { job, submission, plan }: NonNullable<Draft["pl
           })}
         </Section>
       )}
-      <Section title="Changes">
-        {plan.HasUnlistedChanges
-          ? <p>The job changes in a way that is not listed, such as an empty value or the order of blocks.</p>
-          : <DiffView diff={plan.Diff} job={job} isAsWritten={submission.Format === "hcl2"} />}
-      </Section>
+      <Section title="Changes"><DiffView diff={plan.Diff} job={job} isAsWritten={submission.Format === "hcl2"} /></Section>
     </Page>
   );
 }
