@@ -6,16 +6,23 @@ internal import Model
 /// Which folder has last applied each job, in one variable of each namespace.
 ///
 /// A mark in the job itself would reach its tasks' environment, and would show as a difference in `job plan`.
+///
+/// The variable is in the region that `apply` asks, and also marks the jobs whose files name another region. A job's item is
+/// `job:NAME`. If a job of the same name in another region has that item already, it is `job@REGION:NAME`.
 struct AppliedJobs {
   /// A job that the folder has applied and no longer has.
   struct Leftover {
     let key: JobIdentity
+    /// The name of its item in the variable.
+    let item: String
     /// For its namespace and region.
     let invocation: Invocation
     /// Nil if it is stopped or gone already, or another job has taken its name.
     let running: Job?
 
     var commandTarget: String { invocation.commandTarget(key.id, in: key.namespace) }
+
+    func isSame(as other: Leftover) -> Bool { key == other.key && item == other.item }
   }
 
   /// A job of the cluster that becomes this folder's, so that only this folder's `-prune` stops it.
@@ -39,6 +46,7 @@ struct AppliedJobs {
 
   static let path: String = "serai/applied"
   private static let jobPrefix: String = "job:"
+  private static let regionalJobPrefix: String = "job@"
   /// These items have the name behind each owner's hash. Release 0.4 wrote none.
   private static let namePrefix: String = "folder:"
   /// A variable cannot be empty, and people who list variables should learn what this one is.
@@ -74,7 +82,7 @@ struct AppliedJobs {
       }
 
       for job in existing {
-        let mark = ledger[Self.jobPrefix + job.id].flatMap(Self.mark)
+        let mark = ledger[item(for: job, in: ledger)].flatMap(Self.mark)
         let previous = mark?.createIndex == job.createIndex ? mark?.owner : nil
         guard previous != owner, previous != nil || job.stop != true else { continue }
 
@@ -93,32 +101,43 @@ struct AppliedJobs {
       ledger[Self.namePrefix + owner] = title
       for planned in jobs {
         let stored: Job? = try planned.current ?? planned.invocation.client.optional(Self.jobPath(planned.job.identity))
-        guard let createIndex = stored?.createIndex else { continue }
+        guard let stored, let createIndex = stored.createIndex else { continue }
         let mark: Mark = .init(owner: owner, createIndex: createIndex, region: planned.invocation.settings.region ?? "")
-        ledger[Self.jobPrefix + planned.job.id] = mark.text
+        ledger[item(for: stored, in: ledger)] = mark.text
       }
       try write(&ledger)
     }
   }
 
-  func leftovers(beside kept: Set<JobIdentity>) throws -> [Leftover] {
+  func leftovers(beside kept: [PlannedJob]) throws -> [Leftover] {
     let variables: [Variable] = try invocation.client.get("/v1/vars", ["prefix": Self.path], namespace: "*")
     // A list silently leaves out what the token may not see. Reading the variable gives the owners, or else an error.
-    let namespaces = Set(variables.filter { $0.path == Self.path }.map(\.namespace) + kept.map(\.namespace))
+    let namespaces = Set(variables.filter { $0.path == Self.path }.map(\.namespace) + kept.map(\.job.identity.namespace))
+    let keptByName = Dictionary(grouping: kept, by: \.job.identity)
 
     var found: [Leftover] = []
     for namespace in namespaces.sorted() {
       let context = "-prune needs the variable \(Self.path) of namespace \"\(namespace)\", which cannot be read"
       let ledger = try CommandFailure.wrapping(context) { try self.ledger(of: namespace) }
-      for (item, text) in ledger.entries where item.hasPrefix(Self.jobPrefix) {
-        let key: JobIdentity = .init(namespace, String(item.dropFirst(Self.jobPrefix.count)))
-        guard let mark = Self.mark(text), mark.owner == owner, !kept.contains(key) else { continue }
+      for (item, text) in ledger.entries {
+        guard let id = Self.jobID(inItem: item), let mark = Self.mark(text), mark.owner == owner else { continue }
 
-        let home: Invocation = invocation.replacing(["namespace": namespace])
-          .asking(region: mark.region.isEmpty ? nil : mark.region)
-        let job: Job? = try home.client.optional(Self.jobPath(key))
-        let isRunning: Bool = job?.createIndex == mark.createIndex && job?.stop != true
-        found.append(Leftover(key: key, invocation: home, running: isRunning ? job : nil))
+        let key = JobIdentity(namespace, id)
+        let namesakes = keptByName[key] ?? []
+        if namesakes.contains(where: { $0.invocation.settings.region ?? "" == mark.region }) { continue }
+
+        let home = self.home(of: mark, in: namespace)
+        let job: Job? = try CommandFailure.wrapping("-prune cannot read job \"\(id)\", which the folder has applied") {
+          try home.client.optional(Self.jobPath(key))
+        }
+        let running = job?.createIndex == mark.createIndex && job?.stop != true ? job : nil
+
+        // The folder still has this name. Only a job that runs in a region which no file names any more is left over.
+        let isKept = namesakes.contains { namesake in
+          guard let running else { return true }
+          return namesake.job.multiregion != nil || running.sharesRegion(with: namesake.current)
+        }
+        if !isKept { found.append(Leftover(key: key, item: item, invocation: home, running: running)) }
       }
     }
     return found.sorted { $0.key < $1.key }
@@ -127,7 +146,7 @@ struct AppliedJobs {
   /// Whether the job is still this folder's. Minutes may pass between the plan and pruning, in which a job that has moved to
   /// another folder is applied from there.
   func stillOwns(_ leftover: Leftover) throws -> Bool {
-    try ledger(of: leftover.key.namespace)[Self.jobPrefix + leftover.key.id].flatMap(Self.mark)?.owner == owner
+    try ledger(of: leftover.key.namespace)[leftover.item].flatMap(Self.mark)?.owner == owner
   }
 
   /// Stops the job without purging it, and gives it up: whoever starts it again keeps it.
@@ -142,14 +161,14 @@ struct AppliedJobs {
     }
 
     var ledger: VariableLedger = try ledger(of: leftover.key.namespace)
-    ledger[Self.jobPrefix + leftover.key.id] = nil
+    ledger[leftover.item] = nil
     try write(&ledger)
     return evaluation
   }
 
   /// Stores the variable without the names of folders that have no job left.
   private func write(_ ledger: inout VariableLedger) throws {
-    let marks = ledger.entries.filter { $0.key.hasPrefix(Self.jobPrefix) }.compactMap { Self.mark($0.value) }
+    let marks = ledger.entries.filter { Self.jobID(inItem: $0.key) != nil }.compactMap { Self.mark($0.value) }
     let used = Set(marks.map { Self.namePrefix + $0.owner })
     for (item, _) in ledger.entries where item.hasPrefix(Self.namePrefix) && !used.contains(item) { ledger[item] = nil }
 
@@ -160,11 +179,47 @@ struct AppliedJobs {
     try VariableLedger(at: Self.path, namespace: namespace, reading: invocation.client)
   }
 
+  /// The name of the item that has a registered job's mark, or is to get it.
+  private func item(for job: Job, in ledger: VariableLedger) -> String {
+    let plain = Self.jobPrefix + job.id
+    let regional = "\(Self.regionalJobPrefix)\(job.region ?? ""):\(job.id)"
+    if ledger[regional] != nil { return regional }
+    guard let mark = ledger[plain].flatMap(Self.mark), mark.region != job.region else { return plain }
+
+    // A mark need not name its region, so its job is read. Another region may be unreachable, and then keeps its mark.
+    let home = self.home(of: mark, in: job.identity.namespace)
+    do {
+      let marked: Job? = try home.client.optional(Self.jobPath(job.identity))
+      return marked?.sharesRegion(with: job) == false ? regional : plain
+    } catch {
+      return regional
+    }
+  }
+
+  /// Asks the marked job's region. The region is set as a flag, so that an offered command names it too.
+  private func home(of mark: Mark, in namespace: String) -> Invocation {
+    let scoped = invocation.replacing(["namespace": namespace])
+    return mark.region.isEmpty ? scoped : scoped.replacing(["region": mark.region])
+  }
+
+  /// Nil for an item that marks no job.
+  private static func jobID(inItem item: String) -> String? {
+    guard item.hasPrefix(jobPrefix) || item.hasPrefix(regionalJobPrefix) else { return nil }
+    return item.cut(atFirst: ":")?.1
+  }
+
   private static func jobPath(_ key: JobIdentity) -> String { "/v1/job/\(key.id.pathEncoded)" }
 
   private static func mark(_ text: String) -> Mark? {
     let parts: [String] = text.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false).map(String.init)
     guard parts.count == 3, let createIndex = UInt64(parts[1]) else { return nil }
     return Mark(owner: parts[0], createIndex: createIndex, region: parts[2])
+  }
+}
+
+extension Job {
+  /// For two registered jobs of one name. A multiregion job counts as being in every region, because it is stopped in all.
+  fileprivate func sharesRegion(with other: Job?) -> Bool {
+    multiregion != nil || other?.multiregion != nil || region == other?.region
   }
 }

@@ -31,7 +31,7 @@ struct ApplyPlan {
 
     jobs = try PlannedJob.inDependencyOrder(planned)
     ownerChanges = try applied.ownerChanges(among: jobs)
-    leftovers = try invocation.has("prune") ? applied.leftovers(beside: Set(jobs.map(\.job.identity))) : []
+    leftovers = try invocation.has("prune") ? applied.leftovers(beside: jobs) : []
 
     // A generator that fails leaves an empty file, and a missing checkout a broken link. Nothing says which jobs they held.
     if let job = stops.first {
@@ -77,8 +77,10 @@ struct ApplyPlan {
       terminal.print("Only a job's owner prunes it. -name says which owner this folder is.\n")
     }
 
-    for key in stops {
-      terminal.print("\(terminal.red("-")) Job: \"\(key.id)\" (stop), in namespace \"\(key.namespace)\"\n")
+    for leftover in leftovers where leftover.running != nil {
+      let key = leftover.key
+      let region = leftover.invocation.settings.region.map { " of region \"\($0)\"" } ?? ""
+      terminal.print("\(terminal.red("-")) Job: \"\(key.id)\" (stop), in namespace \"\(key.namespace)\"\(region)\n")
     }
     for planned in jobs {
       for note in planned.notes { terminal.print("Job \"\(planned.job.id)\": \(note)") }

@@ -294,7 +294,7 @@ struct ApplyRun {
   {
     let conflict = "Job \"\(planned.job.id)\" needs \(need) of job \"\(leftover.key.id)\""
     guard try applied.stillOwns(leftover) else {
-      leftovers.removeAll { $0.key == leftover.key }
+      leftovers.removeAll(where: leftover.isSame)
       throw CommandFailure("\(conflict), which another run has pruned or taken over meanwhile. Apply again")
     }
 
@@ -305,7 +305,7 @@ struct ApplyRun {
 
   private mutating func prune(_ leftover: AppliedJobs.Leftover) throws {
     let evaluation = try applied.prune(leftover)
-    leftovers.removeAll { $0.key == leftover.key }
+    leftovers.removeAll(where: leftover.isSame)
 
     if leftover.running != nil { terminal.print("Stopped job \"\(leftover.key.id)\"") }
     // Its allocations count as stopping only after this evaluation.
