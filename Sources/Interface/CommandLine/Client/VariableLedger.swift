@@ -4,7 +4,8 @@ internal import Model
 
 /// What a command remembers between its runs, as the items of a variable.
 struct VariableLedger {
-  private static let attempts: Int = 5
+  /// Each conflict means that another run has written. So this many runs can write at once.
+  private static let attempts: Int = 100
 
   private var variable: Variable
   private var stored: ByteKeyedMap
@@ -36,11 +37,13 @@ struct VariableLedger {
         return
       } catch let error as APIError where error.status == .conflict {
         var fresh: VariableLedger = try .init(at: variable.path, namespace: variable.namespace, reading: target)
+        if fresh.variable.modifyIndex == variable.modifyIndex { throw CommandFailure("it is locked") }
+
         for (key, value) in variable.items.entries where stored[key] != value { fresh[key] = value }
         for (key, _) in stored.entries where variable.items[key] == nil { fresh[key] = nil }
         self = fresh
       }
     }
-    throw CommandFailure("it is locked, or something else keeps changing it")
+    throw CommandFailure("something else keeps changing it")
   }
 }

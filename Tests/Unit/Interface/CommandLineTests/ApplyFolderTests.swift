@@ -140,4 +140,19 @@ import Testing
     let (plain, _) = try await FakeAgent.run(["apply", folder.path], answers)
     #expect(plain.status == 0, "\(plain)")
   }
+
+  @Test func ownersAreRecordedAlthoughManyOtherRunsWriteFirst() async throws {
+    let folder = try TemporaryFolder(files: ["a.hcl": "job \"a\" {}"])
+    let otherRuns = 10
+    let conflicts = Array(repeating: FakeAgent.Answer("{}", status: .conflict), count: otherRuns)
+    let answers: [String: [FakeAgent.Answer]] = [
+      "PUT /v1/job/a/plan": [#"{"Diff": {"Type": "Added"}}"#], "PUT /v1/jobs": ["{}"],
+      "GET /v1/var/serai/applied": (0...otherRuns).map { FakeAgent.Answer(#"{"ModifyIndex": \#($0 + 1)}"#) },
+      "PUT /v1/var/serai/applied": conflicts + ["{}"],
+    ]
+
+    let (outcome, agent) = try await FakeAgent.run(["apply", "-detach", folder.path], answers)
+    #expect(outcome.status == 0 && !outcome.errors.contains("was not written"), "\(outcome)")
+    #expect(agent.asked.count { $0.hasPrefix("PUT /v1/var/serai/applied") } == otherRuns + 1)
+  }
 }
