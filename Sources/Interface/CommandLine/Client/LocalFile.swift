@@ -44,9 +44,11 @@ enum LocalFile {
   }
 
   /// Puts other bytes into a file that exists, whose mode stays: it has them whole or not at all.
+  /// A link stays, and its target is changed.
   static func replace(_ path: String, _ bytes: [UInt8]) throws(CommandFailure) {
+    let target = try realPath(path)
     try CommandFailure.wrapping("Error writing \(path)") {
-      try Files.replace(path, with: bytes, permissions: try FileStatus.of(path).permissions)
+      try Files.replace(target, with: bytes, permissions: try FileStatus.of(target).permissions)
     }
   }
 

@@ -44,4 +44,15 @@ import Testing
       #expect(read("\(folder)/a.hcl") == "job \"a\" {\n")
     }
   }
+
+  @Test func aLinkedFileIsFormattedWhereItIs() async throws {
+    try await withFiles(["shared.hcl": Self.untidy]) { folder in
+      let link = "\(folder)/inner/a.hcl"
+      try #require(symlink("../shared.hcl", link) == 0)
+
+      #expect(await runTool(["fmt", "\(folder)/inner"]).status == 0)
+      #expect(read("\(folder)/shared.hcl") == Self.tidy)
+      #expect(try LocalFile.realPath(link) == LocalFile.realPath("\(folder)/shared.hcl"))
+    }
+  }
 }
