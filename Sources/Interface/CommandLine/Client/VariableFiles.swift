@@ -1,3 +1,4 @@
+internal import Codec
 internal import HCL
 
 /// The files of `-var-file`. They are read only once, because one may be a pipe.
@@ -33,9 +34,8 @@ struct VariableFiles {
       all.removeAll { names.contains($0.name) }
 
       for attribute in parsed.result.attributes {
-        var value = file.text(attribute.expression.range)
-        // A string of JSON is no template, but would become one in HCL.
-        if file.isJSON { value = value.replacing("${", with: "$${").replacing("%{", with: "%%{") }
+        let written = file.text(attribute.expression.range)
+        let value = file.isJSON ? Self.hcl(ofJSON: written) : written
         all.append(Assignment(name: attribute.name, path: file.name, line: "\(attribute.name) = \(value)\n"))
       }
     }
@@ -46,5 +46,15 @@ struct VariableFiles {
   func mergedText() throws(CommandFailure) -> String {
     if sources.count == 1 { return String(decoding: sources[0].bytes, as: UTF8.self) + "\n" }
     return try assignments().map(\.line).joined()
+  }
+
+  private static func hcl(ofJSON written: String) -> String {
+    // HCL lacks JSON's escapes of slashes and of surrogate pairs, and encoding the value again removes them. A number that is
+    // too large to be decoded stays as it is written.
+    let decoded = written.contains("\\") ? try? JSON.decode(JSONValue.self, from: written) : nil
+    let text = decoded.map { JSON.text($0) } ?? written
+
+    // A string of JSON is no template, but would become one in HCL.
+    return text.replacing("${", with: "$${").replacing("%{", with: "%%{")
   }
 }

@@ -106,7 +106,8 @@ import Testing
   @Test(arguments: [("apply", ""), ("run", "/a.hcl")])
   func variableFilesAreReadOnceAndStoredAsOne(command: String, file: String) async throws {
     let jobspec = "variable \"tag\" {}\nvariable \"note\" {}\njob \"a\" {\n meta { tag = var.tag }\n}"
-    let folder = try TemporaryFolder(files: ["a.hcl": jobspec, "base.vars.json": #"{"tag": "1", "note": "${x}"}"#])
+    let base = #"{"tag": "1", "note": "${x}\/\ud83d\ude00"}"#
+    let folder = try TemporaryFolder(files: ["a.hcl": jobspec, "base.vars.json": base])
 
     // What a shell makes of `-var-file <(…)`.
     let ends = try Pipe().release()
@@ -123,7 +124,7 @@ import Testing
 
     let place = try #require(agent.asked.firstIndex { $0.hasPrefix("PUT /v1/jobs") }, "\(outcome)")
     #expect(try agent.body(place)["Job"]?["Meta"]?["tag"] == "2")
-    #expect(try agent.body(place)["Submission"]?["Variables"] == "note = \"$${x}\"\ntag = \"2\"\n")
+    #expect(try agent.body(place)["Submission"]?["Variables"] == "note = \"$${x}/\u{1F600}\"\ntag = \"2\"\n")
   }
 
   @Test func pruningIsRefusedIfTheOwnersCannotBeRead() async throws {
