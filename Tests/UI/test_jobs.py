@@ -108,6 +108,17 @@ class JobTests(BrowserTest):
         self.see("Registered typed", ".toasts")
         self.assertEqual(self.agent.call("GET", "/v1/job/typed/submission?version=3")["VariableFlags"], {"word": "mine", "note": ""})
 
+    def test_an_edit_keeps_the_values_of_a_variables_block(self):
+        path = self.folder() / "typed.hcl"
+        path.write_text(SOURCE.replace('variable "word" {}', 'variables {\n  word = "default"\n}'))
+        self.assertEqual(self.serai("job", "run", "-detach", "-var", "word=given", str(path)).returncode, 0)
+
+        self.visit("jobs/typed@default")
+        self.button("Edit").click()
+        expect(self.page.get_by_label("var.word")).to_have_value("given")
+        self.button("Plan").click()
+        self.see("Nothing differs")
+
     def test_a_plan_is_not_green_if_the_job_would_wait(self):
         self.visit("jobs/run")
         self.write(json.dumps(shell_job("second", "true", "batch") | {"Dependency": {"Jobs": [{"Name": "first"}]}}))

@@ -120,8 +120,11 @@ function draftFor(edited: string): Draft {
   return draft;
 }
 
-function declaredVariables(source: string): string[] {
-  return [...new Set([...source.matchAll(/^\s*variable\s+"?([\w-]+)/gm)].map((match) => match[1]))];
+/** A pattern finds only `variable` blocks. The job's earlier values count too while the source uses them, however they are declared. */
+function variableNames({ source, original }: Draft): string[] {
+  const found = (pattern: RegExp): string[] => [...source.matchAll(pattern)].map((match) => match[1]);
+  const earlier = found(/\bvar\.([\w-]+)/g).filter((name) => Object.keys(original?.variables ?? {}).includes(name));
+  return [...new Set([...found(/^\s*variable\s+"?([\w-]+)/gm), ...earlier])];
 }
 
 /** The parser's errors that point into the job's source. */
@@ -146,7 +149,7 @@ async function parse(submission: Submission, space: string): Promise<Job> {
 
 async function makePlan(draft: Draft): Promise<void> {
   // An empty field keeps the default, unless the job was run with an empty value.
-  const given = declaredVariables(draft.source).filter((name) => draft.variables[name] || draft.original?.variables[name] === "");
+  const given = variableNames(draft).filter((name) => draft.variables[name] || draft.original?.variables[name] === "");
   const submission: Submission = {
     Source: draft.source,
     Format: draft.source.trimStart().startsWith("{") ? "json" : "hcl2",
@@ -225,7 +228,7 @@ function planView(draft: Draft, { job, submission, plan }: NonNullable<Draft["pl
 function variablesView(draft: Draft): Content {
   return [
     <h2>Variables</h2>,
-    declaredVariables(draft.source).map((name) => (
+    variableNames(draft).map((name) => (
       <Field key={name} label={`var.${name}`} value={draft.variables[name] ?? ""} change={(value) => (draft.variables[name] = value)} />
     )),
     <Field label="Variable file" kind="lines" hint={'Lines of name = "value". A value above overrides them; an empty one keeps the default.'} value={draft.variableFile} change={(value) => (draft.variableFile = value)} />,
