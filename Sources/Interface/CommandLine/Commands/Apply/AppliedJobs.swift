@@ -112,7 +112,8 @@ struct AppliedJobs {
   func leftovers(beside kept: [PlannedJob]) throws -> [Leftover] {
     let variables: [Variable] = try invocation.client.get("/v1/vars", ["prefix": Self.path], namespace: "*")
     // A list silently leaves out what the token may not see. Reading the variable gives the owners, or else an error.
-    let namespaces = Set(variables.filter { $0.path == Self.path }.map(\.namespace) + kept.map(\.job.identity.namespace))
+    let listed = variables.filter { $0.path == Self.path }.map(\.namespace)
+    let namespaces = Set(listed + kept.map(\.job.identity.namespace))
     let keptByName = Dictionary(grouping: kept, by: \.job.identity)
 
     var found: [Leftover] = []
@@ -127,9 +128,8 @@ struct AppliedJobs {
         if namesakes.contains(where: { $0.invocation.settings.region ?? "" == mark.region }) { continue }
 
         let home = self.home(of: mark, in: namespace)
-        let job: Job? = try CommandFailure.wrapping("-prune cannot read job \"\(id)\", which the folder has applied") {
-          try home.client.optional(Self.jobPath(key))
-        }
+        let failure = "-prune cannot read job \"\(id)\". If its region is gone, remove \"\(item)\" from \(Self.path)"
+        let job: Job? = try CommandFailure.wrapping(failure) { try home.client.optional(Self.jobPath(key)) }
         let running = job?.createIndex == mark.createIndex && job?.stop != true ? job : nil
 
         // The folder still has this name. Only a job that runs in a region which no file names any more is left over.
