@@ -106,7 +106,8 @@ import Testing
   @Test(arguments: [("apply", ""), ("run", "/a.hcl")])
   func variableFilesAreReadOnceAndStoredAsOne(command: String, file: String) async throws {
     let jobspec = "variable \"tag\" {}\nvariable \"note\" {}\njob \"a\" {\n meta { tag = var.tag }\n}"
-    let folder = try TemporaryFolder(files: ["a.hcl": jobspec, "base.vars.json": #"{"tag": "1", "note": "${x}"}"#])
+    let base = #"{"tag": "1", "note": "${x}\/\ud83d\ude00"}"#
+    let folder = try TemporaryFolder(files: ["a.hcl": jobspec, "base.vars.json": base])
 
     // What a shell makes of `-var-file <(…)`.
     let ends = try Pipe().release()
@@ -123,7 +124,7 @@ import Testing
 
     let place = try #require(agent.asked.firstIndex { $0.hasPrefix("PUT /v1/jobs") }, "\(outcome)")
     #expect(try agent.body(place)["Job"]?["Meta"]?["tag"] == "2")
-    #expect(try agent.body(place)["Submission"]?["Variables"] == "note = \"$${x}\"\ntag = \"2\"\n")
+    #expect(try agent.body(place)["Submission"]?["Variables"] == "note = \"$${x}/\u{1F600}\"\ntag = \"2\"\n")
   }
 
   @Test func pruningIsRefusedIfTheOwnersCannotBeRead() async throws {
@@ -139,5 +140,20 @@ import Testing
 
     let (plain, _) = try await FakeAgent.run(["apply", folder.path], answers)
     #expect(plain.status == 0, "\(plain)")
+  }
+
+  @Test func ownersAreRecordedAlthoughManyOtherRunsWriteFirst() async throws {
+    let folder = try TemporaryFolder(files: ["a.hcl": "job \"a\" {}"])
+    let otherRuns = 10
+    let conflicts = Array(repeating: FakeAgent.Answer("{}", status: .conflict), count: otherRuns)
+    let answers: [String: [FakeAgent.Answer]] = [
+      "PUT /v1/job/a/plan": [#"{"Diff": {"Type": "Added"}}"#], "PUT /v1/jobs": ["{}"],
+      "GET /v1/var/serai/applied": (0...otherRuns).map { FakeAgent.Answer(#"{"ModifyIndex": \#($0 + 1)}"#) },
+      "PUT /v1/var/serai/applied": conflicts + ["{}"],
+    ]
+
+    let (outcome, agent) = try await FakeAgent.run(["apply", "-detach", folder.path], answers)
+    #expect(outcome.status == 0 && !outcome.errors.contains("was not written"), "\(outcome)")
+    #expect(agent.asked.count { $0.hasPrefix("PUT /v1/var/serai/applied") } == otherRuns + 1)
   }
 }
