@@ -59,10 +59,13 @@ extension StoredAllocation {
     case .check(let check) where check.status == .critical && !condition.isVerifying && hasHadTimeToStart(state):
       // The check's last change was a change of the allocation too.
       return checkGrace == .zero || state.time - modifyTime >= checkGrace
-    default:
-      let isRetry = rescheduleTracker != nil && state.allocation(previousAllocation)?.value.version == version
-      return isRetry && deploymentStatus?.healthy == nil
+    default: return isRetry(state) && deploymentStatus?.healthy == nil
     }
+  }
+
+  /// Whether it follows a failure of its own version.
+  func isRetry(_ state: StateReader) -> Bool {
+    rescheduleTracker != nil && state.allocation(previousAllocation)?.value.version == version
   }
 
   /// Whether it has neither served nor failed yet, and its node will say which it does.

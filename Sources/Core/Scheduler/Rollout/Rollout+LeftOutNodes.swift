@@ -20,6 +20,8 @@ extension Rollout {
 
       // The last rollout gave the node its candidate, which has not brought it up.
       if leftOutBefore.contains(last.nodeID), last.deploymentID.isNone { return !last.serves(state) }
+      if last.hasTurnOnTrial, !last.isRetry(state) { return false }
+
       return last.isDown(state) && (runsProvenTasks(last, state) || last.hasNeverServedOnNewNode(state))
     }
 
@@ -47,8 +49,7 @@ extension Rollout {
     let down = instances.filter { last in
       if isUnderWay, proven != nil { return leftOut.contains(last.nodeID) && !last.mayServe(state) }
 
-      // It may only have been starting when it got its turn.
-      if last.isOnTrial, last.hasTemplateTurn, !leftOut.contains(last.nodeID) { return false }
+      if last.hasTurnOnTrial, !leftOut.contains(last.nodeID) { return false }
 
       // A restart or a new value has no stored set, and may itself have made a check fail a moment ago.
       return last.isDown(checkGrace: last.healthyDeadline, state)
@@ -68,6 +69,9 @@ extension Rollout {
 }
 
 extension StoredAllocation {
+  /// Such an allocation looks down, but may only have been starting when it got its turn with a template value.
+  fileprivate var hasTurnOnTrial: Bool { isOnTrial && hasTemplateTurn }
+
   /// Whether a template value has ended its instance's allocation. The replacements may have to start with that value too.
   fileprivate func followsHaltingFailure(_ state: StateReader) -> Bool {
     state.allocations(onNode: nodeID).lazy.map(\.value).contains {
