@@ -50,7 +50,7 @@ struct DistinctPlaces {
   mutating func hold(_ allocations: [StoredAllocation], _ state: StateReader) {
     for allocation in allocations {
       guard let node = state.node(allocation.nodeID) else { continue }
-      hold(Place(group: allocation.groupName, index: Int(allocation.nameIndex), node: allocation.nodeID), on: node)
+      hold(Place(allocation), on: node)
     }
   }
 
@@ -76,6 +76,12 @@ struct DistinctPlaces {
     return nil
   }
 
+  /// Whether the other instances close an allocation's place by the rules of its own version.
+  mutating func breaksOwnRules(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
+    guard let group = allocation.group, let node = state.node(allocation.nodeID)?.value else { return false }
+    return conflict(at: Place(allocation), on: node, under: .init(job: allocation.job.value, group: group)) != nil
+  }
+
   /// Gives allocations their places. Those of the job's version keep theirs; the others get them in the given order.
   /// - Returns: those whose places the rules of this version close.
   mutating func admit(_ allocations: [StoredAllocation], to job: Job, _ state: StateReader) -> Set<Identifier> {
@@ -93,7 +99,7 @@ struct DistinctPlaces {
     for allocation in allocations.filter(isSettled) + allocations.filter({ !isSettled($0) }) {
       guard let node = state.node(allocation.nodeID), let position = positions[allocation.groupName] else { continue }
 
-      let place: Place = .init(group: allocation.groupName, index: Int(allocation.nameIndex), node: allocation.nodeID)
+      let place = Place(allocation)
       let isBesideCanary: Bool = rules[position].keepsApart && ofCanaries.contains(place)
       if isSettled(allocation) || !isBesideCanary && obstacle(to: place, on: node.value, under: rules[position]) == nil
       {
@@ -113,6 +119,12 @@ struct DistinctPlaces {
     for (place, node) in held { tally.add(place, on: node.value) }
     tallies[subject] = tally
     return tally
+  }
+}
+
+extension DistinctPlaces.Place {
+  init(_ allocation: StoredAllocation) {
+    self.init(group: allocation.groupName, index: Int(allocation.nameIndex), node: allocation.nodeID)
   }
 }
 

@@ -32,7 +32,7 @@ extension SchedulingRun {
 
     // One whose move is given up in this evaluation has been given no place either.
     let moving: [Identifier] = own.filter { !$0.runs(job) && $0.desiredTransition.migrate == true }.map(\.id)
-    return places.admit(Self.byClaim(staying), to: job, state).union(moving)
+    return places.admit(byClaim(staying), to: job, state).union(moving)
   }
 
   /// Fills in `distinctPlaces` for a system or sysbatch job.
@@ -58,7 +58,7 @@ extension SchedulingRun {
 
     var places: DistinctPlaces = .init()
     places.hold(outdated.filter { $0.hasDistinctProperty && !holderIDs.contains($0.id) }, state)
-    let crowded: Set<Identifier> = places.admit(Self.byClaim(holders), to: job, state)
+    let crowded: Set<Identifier> = places.admit(byClaim(holders), to: job, state)
     places.hold(outdated, state)
 
     distinctPlaces = places
@@ -86,15 +86,18 @@ extension SchedulingRun {
   }
 
   /// The order in which allocations get their places.
-  private static func byClaim(_ allocations: [StoredAllocation]) -> [StoredAllocation] {
+  private func byClaim(_ allocations: [StoredAllocation]) -> [StoredAllocation] {
+    var present = DistinctPlaces()
+    present.hold(allocations, state)
+
     func rank(_ allocation: StoredAllocation) -> (Int, Int, UInt32, UInt16, Identifier) {
       // These are likely to go anyway, as are the indexes that a lower count removes.
       let isExtra: Bool = allocation.deploymentStatus?.canary == true && !allocation.job.value.runsOnEveryNode
       let isLeaving: Bool = allocation.isTerminal || isExtra
 
-      // One that is refused runs on for a while, and the rules of its own version would be broken meanwhile.
-      let ownRules: Int = allocation.hasDistinctProperty ? 0 : allocation.isKeptApart ? 1 : 2
-      return (isLeaving ? 1 : 0, ownRules, allocation.nameIndex, allocation.groupIndex, allocation.id)
+      // An allocation that is refused runs on for a while, so its neighbour must not take on a rule that both would then break.
+      let isCrowded: Bool = present.breaksOwnRules(allocation, state)
+      return (isLeaving ? 1 : 0, isCrowded ? 0 : 1, allocation.nameIndex, allocation.groupIndex, allocation.id)
     }
     return allocations.map { (rank($0), $0) }.sorted { $0.0 < $1.0 }.map(\.1)
   }
