@@ -44,6 +44,10 @@ extension ClusterHistory {
       let hasLongDelay = shape(of: job).reschedule != .soon || shape(of: job).isOnEveryNode
       if excuses(.rescheduleDelay, if: reasons.contains("delay") && hasLongDelay) { return nil }
       if excuses(.awaitsNode, if: reasons.contains("disconnected")) { return nil }
+
+      // A restore has forgotten that the volume went to a node which is off now.
+      let mayBeOnLostNode = view.volumeNode == nil && view.nodes.contains { !$0.isReady }
+      if reasons.contains("volume"), mayBeOnLostNode, wasRestored(from: 0, to: view.time) { return nil }
       return (job, [])
     }
   }
