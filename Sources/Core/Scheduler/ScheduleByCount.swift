@@ -298,11 +298,12 @@ extension SchedulingRun {
         fail(group.name)
         if !hasShortage {
           hasShortage = true
-          // Counted anew: earlier placements of this plan may be what exhausts a node now.
+
           // The distinct rules do not keep a replacement off its predecessor's node, so that node lacks something else.
           var others = present
           if let incumbent { others.remove(incumbent.allocation.id) }
 
+          // Counted anew: earlier placements of this plan may be what exhausts a node now.
           var fresh = GroupRanking(
             requirement, candidates: candidates, occupants: others.occupants(group: group.name), use: use,
             usesSpreadAlgorithm: usesSpread, seed: seed, placements: 1)
