@@ -435,6 +435,41 @@ import Testing
     #expect(!web.cluster.reader.retriesUnchangedJob(key))
   }
 
+  /// Each of the three nodes has one instance, and none has the memory for the new version.
+  @Test func anUpdateThatFitsNowhereNamesWhatItsOwnNodeLacksAndCanBeTriedAgain() throws {
+    func job(_ release: String, memory: Int) -> Job {
+      ServingCluster.job(release, count: 3) { job in
+        job.constraints = [makeConstraint("", "distinct_hosts", "true")]
+        job.editTask { $0.resources?.memoryMB = memory }
+      }
+    }
+    let key = JobKey("default", "web")
+    var web = try ServingCluster(job("a", memory: 100))
+
+    let metric = try #require(web.run(job("b", memory: 1_000_000)).evaluation.failedTGAllocs["web"])
+    #expect(metric.dimensionExhausted == ["memory": 1] && metric.nodesFiltered == 2)
+    #expect(!web.cluster.reader.retriesUnchangedJob(key))
+
+    let deployment = try #require(web.cluster.deployment("web"))
+    var failure = DeploymentStatusUpdates()
+    failure.updates = [DeploymentStatusChange(deployment.id, .failed, "")]
+    failure.updates[0].failures = DeploymentFailures.atFailure(of: deployment, state: web.cluster.reader, waits: nil)
+    try web.cluster.apply(.deploymentStatusUpdates(failure))
+    #expect(web.cluster.reader.retriesUnchangedJob(key))
+  }
+
+  @Test func aNodeWhoseClockIsBehindDoesNotSkipTheRescheduleDelay() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 1))
+    let failed = try #require(web.live.first)
+    try web.cluster.report(failed.id, .failed, finishedAt: web.cluster.now + .hours(-24))
+    try web.evaluate()
+    #expect(web.live.isEmpty)
+
+    web.cluster.now = web.cluster.now + .minutes(2)
+    try web.evaluate()
+    #expect(web.live.count == 1)
+  }
+
   @Test(arguments: [1, 2]) func aNewVersionAvoidsTheNodeOnWhichItsInstanceHasFailed(nodes: Int) throws {
     var affinity = Affinity()
     affinity.lTarget = "${node.unique.name}"
