@@ -65,8 +65,10 @@ extension ClusterHistory {
   private func wasLostOnTheWay(from old: AllocationLife, to new: AllocationLife, by time: Milliseconds) -> Bool {
     guard !shape(of: new.job).isOnEveryNode else { return false }
 
-    return new.job.allocations(of: new.first.group).contains { between in
-      let placed: Milliseconds = allocation(between.id)?.placedBy ?? time
+    // From the history, because garbage collection may have removed it.
+    return allocations.filter { $0.job.id == new.job.id && $0.first.group == new.first.group }.contains { life in
+      let between: AllocationView = life.last
+      let placed: Milliseconds = life.placedBy
       guard between.index == new.first.index, !between.isStandby, old.first.createIndex < between.createIndex,
         between.createIndex < new.first.createIndex
       else { return false }
