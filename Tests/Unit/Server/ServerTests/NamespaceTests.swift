@@ -28,12 +28,13 @@ import Testing
   }
 
   @Test func disablingDockerDisablesPodmanUnlessItIsEnabledByName() {
-    var capabilities = NamespaceCapabilities()
-    capabilities.disabledTaskDrivers = ["docker"]
+    var namespace = Namespace()
+    namespace.capabilities = NamespaceCapabilities()
+    namespace.capabilities?.disabledTaskDrivers = ["docker"]
     let job = makeJob("web") { $0.taskGroups[0].tasks[0].driver = "podman" }
-    #expect(capabilities.problems(of: job).count == 1)
-    capabilities.enabledTaskDrivers = ["podman"]
-    #expect(capabilities.problems(of: job).isEmpty)
+    #expect(namespace.problems(of: job).count == 1)
+    namespace.capabilities?.enabledTaskDrivers = ["podman"]
+    #expect(namespace.problems(of: job).isEmpty)
   }
 
   @Test func aNewNamespaceOfTheSameNameFindsNoJobOfTheDeletedOne() async throws {
