@@ -24,6 +24,8 @@ public struct ReconcileReport: Equatable, Sendable {
 /// What one pass hands on to the next.
 struct ReconcileProgress: Sendable {
   var isFirstPass: Bool = true
+  /// Whether the links that an earlier agent made have this agent's isolation and hairpin settings.
+  var hasAppliedSettings: Bool = false
   /// The last attachment that plugins were asked to CHECK.
   var lastChecked: String = ""
   /// By attachment and plugin, the failures of CHECK that have been dealt with.
@@ -107,6 +109,8 @@ extension NetworkManager {
       cleanup.deleteLink(link.index)
       report.removed.append("removed the link \(link.name)" + (ids[link.alias].map { " of \($0)" } ?? ""))
     }
+    let hasAppliedSettings: Bool = progress.withLock { $0.hasAppliedSettings }
+    let earlierProblems: Int = report.problems.count
     var ensured: Set<String> = []
     for record in records where record.isComplete && report.broken[record.id] == nil {
       guard let endpoint = record.endpoint else { continue }
@@ -119,6 +123,7 @@ extension NetworkManager {
         if let port, port.isUp, port.master != nil, port.master == links[endpoint.bridge]?.index,
           owner.marks(port.alias, as: record.id)
         {
+          if !hasAppliedSettings { try applySettings(to: record, at: endpoint) }
           return
         }
         try locks.withLockIfFree(record.id) {
@@ -131,8 +136,19 @@ extension NetworkManager {
         }
       }
     }
+    if report.problems.count == earlierProblems { progress.withLock { $0.hasAppliedSettings = true } }
+
     if try firewall.synchronize() {
       report.restored.append("brought the iptables rules of the bridge in line with its allocations")
+    }
+  }
+
+  /// Gives an intact link this agent's settings, which may differ from those that it was made with.
+  private func applySettings(to record: AttachmentRecord, at endpoint: BridgeEndpoint) throws {
+    // Whoever holds the lock either removes the attachment or mends it in the same way.
+    try locks.withLockIfFree(record.id) {
+      guard try store.record(record.id) == record, let namespace = try findNamespace(of: record) else { return }
+      _ = try bridge.mend(record.request, endpoint, in: namespace)
     }
   }
 

@@ -189,6 +189,24 @@ import Testing
     #expect(try Server(in: web.namespace, port: 81).answers(stranger.namespace, at: web.addressIPv6, 81))
   }
 
+  @Test func isolationIsTurnedOnAndOffForRunningAttachments() throws {
+    let host = try TestHost()
+    let first = host.agent()
+    let web = try first.attach("web", ports: [9000], tenant: "blue")
+    let stranger = try first.attach("stranger", tenant: "red")
+    let server = try Server(in: web.namespace)
+    #expect(try server.answers(stranger.namespace, at: web.address, 80))
+
+    host.settings.bridge.isolatesTenants = true
+    #expect(try host.agent().reconcile(live: ["web", "stranger"]).problems == [])
+    #expect(try server.isUnreachable(from: stranger.namespace, at: web.address, 80))
+    #expect(try server.answers(stranger.namespace, at: TestHost.address, 9000))
+
+    host.settings.bridge.isolatesTenants = false
+    #expect(try host.agent().reconcile(live: ["web", "stranger"]).problems == [])
+    #expect(try Server(in: web.namespace, port: 81).answers(stranger.namespace, at: web.address, 81))
+  }
+
   @Test(arguments: TestHost.Flavour.allCases) func blockedNetworksCanOnlyBeAnswered(flavour: TestHost.Flavour) throws {
     let host = try TestHost(flavour)
     host.settings.bridge.subnetIPv6 = "fd00:a110:c8::/80"
