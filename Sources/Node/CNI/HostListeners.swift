@@ -19,11 +19,12 @@ package enum HostListeners {
   /// The request's mappings without the addresses on which a port is taken.
   /// - Parameters:
   ///   - families: those that a mapping for every address covers.
+  ///   - gateways: addresses of the host that may not exist yet, because the first attachment makes the bridge.
   ///   - others: the mappings of other attachments.
   /// - Throws: if a port is taken on one of `request.ownAddresses`.
-  static func free(of request: AttachmentRequest, families: [IPAddress.Family], besides others: [PortMapping]) throws
-    -> [PortMapping]
-  {
+  static func free(
+    of request: AttachmentRequest, families: [IPAddress.Family], gateways: [IPAddress], besides others: [PortMapping]
+  ) throws -> [PortMapping] {
     // The scheduler answers for the own addresses and loopback, where a predecessor may not have been detached yet.
     let claimed: [PortMapping] = others.filter { other in
       other.specificAddress.map { !$0.isLoopback && !request.ownAddresses.contains($0) } ?? false
@@ -39,7 +40,9 @@ package enum HostListeners {
       }
       var addresses: [IPAddress] = mapping.hostAddress.map { [$0] } ?? families.map { IPAddress($0, value: 0) }
       guard addresses.contains(where: isTaken) else { return [mapping] }
-      if mapping.specificAddress == nil { addresses = try addresses.flatMap { try hostAddresses($0.family) } }
+      if mapping.specificAddress == nil {
+        addresses = try addresses.flatMap { try hostAddresses($0.family, including: gateways) }
+      }
       return try addresses.compactMap { address in
         guard isTaken(on: address) else {
           var narrowed: PortMapping = mapping
@@ -56,8 +59,9 @@ package enum HostListeners {
   }
 
   /// Without ::1 and IPv6's link-local ones, which no rule serves.
-  private static func hostAddresses(_ family: IPAddress.Family) throws -> [IPAddress] {
+  private static func hostAddresses(_ family: IPAddress.Family, including gateways: [IPAddress]) throws -> [IPAddress] {
     Set(try RouteSocket().addresses(family).map(\.address.address))
+      .union(gateways.filter { $0.family == family })
       .filter { !$0.isIPv6 || !$0.isLoopback && $0.value >> 118 != 0x3fa }.sorted()
   }
 }

@@ -137,8 +137,9 @@ public final class NetworkManager: Sendable {
       }
       if record.mapsPorts, !request.ports.isEmpty {
         let hasIPv6: Bool = request.mode != .bridge || !settings.bridge.subnetIPv6.isEmpty
+        let gateways: [IPAddress] = request.mode == .bridge ? settings.bridge.gateways : []
         record.request.ports = try HostListeners.free(
-          of: request, families: hasIPv6 ? [.ipv4, .ipv6] : [.ipv4],
+          of: request, families: hasIPv6 ? [.ipv4, .ipv6] : [.ipv4], gateways: gateways,
           besides: store.all.filter { $0.id != request.id && $0.mapsPorts }.flatMap(\.request.ports))
         if record.request.ports != request.ports { record.askedPorts = request.ports }
       }

@@ -29,6 +29,9 @@ public struct BridgeSettings: Sendable {
   /// The bridge's IPv4 address.
   public var gateway: IPAddress? { IPNetwork(subnet)?.gateway.address }
 
+  /// The bridge's addresses of both families.
+  var gateways: [IPAddress] { [subnet, subnetIPv6].compactMap { IPNetwork($0)?.gateway.address } }
+
   struct Parsed {
     let subnet: IPNetwork
     let subnetIPv6: IPNetwork?

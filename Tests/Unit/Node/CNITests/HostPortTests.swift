@@ -31,6 +31,17 @@ import Testing
     #expect(try host.rules() == rules)
   }
 
+  @Test func aSharedPortOfTheFirstAttachmentAnswersOnTheGateway() throws {
+    let host = try TestHost()
+    let resolver = try Server(in: host.namespace, port: 9000, address: "127.0.0.53")
+    let agent = host.agent()
+    let server = try Server(in: agent.attach(request("dns", port: 9000)).namespace)
+    let neighbour = try agent.attach("neighbour")
+
+    #expect(try server.answers(neighbour.namespace, at: "172.26.64.1", 9000))
+    #expect(try resolver.answers(host.namespace, at: "127.0.0.53", 9000))
+  }
+
   @Test(arguments: [SocketKind.stream, .datagram]) func aPortThatIsTakenOnItsOwnAddressIsRefused(_ kind: SocketKind)
     throws
   {
