@@ -22,8 +22,9 @@ extension AllocationRunner {
     guard count > earlier?.details[Self.countKey].flatMap({ UInt64($0) }) ?? 0 else { return }
     // A task that keeps losing workers must not push all its other events out.
     if earlier != nil, state.events.last == earlier { machine.members[name]?.machine.state.events.removeLast() }
-    let advice: String =
-      handle.memoryBytes > 0 ? ". The task's limit is \(handle.memoryBytes >> 20) MiB: raise resources.memory" : ""
+    // The count includes kills for a limit above the task's own, which a higher `memory` would not prevent.
+    let remedy = "raise resources.memory, unless the host or its slice was short of memory"
+    let advice = handle.memoryBytes > 0 ? ". The task's limit is \(handle.memoryBytes >> 20) MiB: \(remedy)" : ""
     let text: String =
       "OOM Killed: the kernel killed \(count == 1 ? "a process" : "\(count) processes") of the task for want of memory, "
       + "but not the task itself\(advice)"
