@@ -139,20 +139,20 @@ import Testing
       try await server.pass(.minutes(30))
     }
 
-    // A first deployment fails, and running the same job again names it.
+    // A first deployment fails, and running the same job again retries it as version 1.
     try await deploy(cpu: 400)
     let first = try #require(server.deployment("web"))
     #expect(first.status == .failed)
-    #expect(try await server.run(rolling(400, count: 3)).deploymentID == first.id)
+    #expect(try await server.run(rolling(400, count: 3)).deploymentID != first.id)
 
     try await deploy(cpu: 450)
-    #expect(server.running("web").map { $0.job.value.version } == [1, 1])
+    #expect(server.running("web").map { $0.job.value.version } == [2, 2])
     #expect(server.deployment("web")?.status == .running)
 
     let other = try await FakeNode(server, "two")
     try await server.pass(.minutes(1))
     try await other.runAll(server, healthy: true)
-    #expect(server.running("web").map { $0.job.value.version } == [1, 1, 1])
+    #expect(server.running("web").map { $0.job.value.version } == [2, 2, 2])
     #expect(server.deployment("web")?.status == .successful)
 
     await other.close()
