@@ -80,7 +80,7 @@ import Testing
     try web.decideDisks()
 
     job.editGroup { $0.checkpoint?.attempts = 5 }
-    try web.run(job)
+    try web.runAfterDecidingDisks(job)
     #expect(web.live.count == 1)
     try web.decideDisks()
     #expect((web.live.first?.diskOrder?.source == old.id) == (end != .succeeded))
@@ -96,7 +96,7 @@ import Testing
     try web.decideDisks()
 
     batch.priority = 60
-    try web.run(batch)
+    try web.runAfterDecidingDisks(batch)
     #expect(web.live.count == 1)
     try web.decideDisks()
     #expect((web.live.first?.diskOrder?.source == old.id) == required)
@@ -253,6 +253,15 @@ extension ServingCluster {
     let key = JobKey("default", "web")
     if let change = DiskChange(for: key, in: cluster.reader) { try cluster.apply(.diskChange(change)) }
     #expect(DiskChange(for: key, in: cluster.reader) == nil, "one entry settles it")
+  }
+
+  /// The leader can decide about the disks before the new version has an allocation, which would keep them by itself.
+  fileprivate mutating func runAfterDecidingDisks(_ job: Job) throws {
+    var payload = JobRegistration()
+    payload.job = job
+    try cluster.apply(.jobRegistration(payload))
+    try decideDisks()
+    try evaluate()
   }
 
   fileprivate mutating func lose(_ node: Identifier) throws {
