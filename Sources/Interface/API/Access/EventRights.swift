@@ -2,6 +2,7 @@ internal import ACL
 internal import Codec
 internal import HTTP
 internal import Model
+internal import State
 
 /// Who may see which events.
 enum EventRights {
@@ -14,7 +15,11 @@ enum EventRights {
   ]
 
   /// Whether a caller may see an event.
-  static func allows(_ event: Event, _ rights: Rights) -> Bool {
+  static func allows(_ event: Event, _ rights: Rights, in state: StateReader) -> Bool {
+    // The server may still have the events of a deleted namespace of this name, with the jobs of another team.
+    let created: UInt64 = state.namespace(event.namespace)?.value.createIndex ?? 0
+    if event.index < created, !rights.isManagement { return false }
+
     let capability: Capability = capabilities[event.topic] ?? .management
     if capability.scope == .variables { return rights.allows(capability, on: event.namespace, path: event.key) }
     return rights.allows(capability, on: capability.scope == .nodePool ? event.key : event.namespace)

@@ -22,7 +22,8 @@ let eventRoutes: [Route] = [
           entry in
           // The rights of this moment: the entry may be the one that took some away.
           guard let rights = try? server.acl.refreshed(request.caller).rights else { return nil }
-          return encoded.message(of: entry) { filter.includes($0) && EventRights.allows($0, rights) }
+          let state: StateReader = server.reader
+          return encoded.message(of: entry) { filter.includes($0) && EventRights.allows($0, rights, in: state) }
         }
       })
   }.measured(nil, "event.read")

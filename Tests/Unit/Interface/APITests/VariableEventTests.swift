@@ -40,4 +40,34 @@ import Testing
       #expect(!text.contains("hunter2") && !text.contains("Items") && !text.contains(lock))
     }
   }
+
+  @Test func aNewNamespaceDoesNotInheritTheEventsOfADeletedOne() async throws {
+    try await SecuredAPI.with { api in
+      let rules = "namespace \"shop\" {\n variables {\n path \"*\" { capabilities = [\"list\"] }\n }\n}"
+      let secret = try await api.token("next-team", rules).secret
+      let items = #"{"Items": {"key": "value"}}"#
+      try await api.manage(.put, "/v1/namespace", #"{"Name": "shop"}"#)
+      try await api.manage(.put, "/v1/var/old?namespace=shop", items)
+      try await api.manage(.delete, "/v1/var/old?namespace=shop")
+      try await api.manage(.delete, "/v1/namespace/shop")
+
+      try await api.manage(.put, "/v1/namespace", #"{"Name": "shop"}"#)
+      try await api.manage(.put, "/v1/var/new?namespace=shop", items)
+
+      let response = try await api.open(.get, "/v1/event/stream?namespace=shop&topic=Variable&index=1", as: secret)
+      guard case .stream(let produce) = response.body else { throw Failure("\(response.status)") }
+      let (pieces, sink) = AsyncStream<[UInt8]>.makeStream()
+      let streaming = Task { try await produce(HTTPBodyWriter(forwardingTo: { sink.yield($0) })) }
+      var received = ""
+      for await piece in pieces {
+        received += String(decoding: piece, as: UTF8.self)
+        if received.contains(#""new""#) { break }
+      }
+      streaming.cancel()
+      // The stream ends with its cancellation.
+      _ = try? await streaming.value
+
+      #expect(received.contains(#""new""#) && !received.contains(#""old""#), "\(received)")
+    }
+  }
 }
