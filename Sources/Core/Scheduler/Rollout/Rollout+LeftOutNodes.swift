@@ -79,8 +79,15 @@ extension StoredAllocation {
     }
   }
 
-  /// Whether its node has joined after its version was submitted, and so never had an earlier one.
+  /// Whether its node has joined after its version was submitted, and never had an earlier one.
   fileprivate func hasNeverServedOnNewNode(_ state: StateReader) -> Bool {
-    deploymentStatus?.healthy != true && state.node(nodeID)?.value.createIndex ?? 0 > job.value.jobModifyIndex ?? 0
+    let isNew = state.node(nodeID)?.value.createIndex ?? 0 > job.value.jobModifyIndex ?? 0
+    guard isNew, deploymentStatus?.healthy != true else { return false }
+
+    // A node that joins while canaries wait gets the proven version first.
+    return !state.allocations(onNode: nodeID).lazy.map(\.value).contains {
+      $0.jobKey == jobKey && $0.groupName == groupName && $0.version < version && $0.stopReason == .updated
+        && $0.clientStatus == .complete
+    }
   }
 }
