@@ -85,9 +85,9 @@ extension StoredAllocation {
     guard isNew, deploymentStatus?.healthy != true else { return false }
 
     // A node that joins while canaries wait gets the proven version first.
-    return !state.allocations(onNode: nodeID).lazy.map(\.value).contains {
-      $0.jobKey == jobKey && $0.groupName == groupName && $0.version < version && $0.stopReason == .updated
-        && $0.clientStatus == .complete
+    return !state.allocations(onNode: nodeID).lazy.map(\.value).contains { earlier in
+      guard earlier.jobKey == jobKey, earlier.groupName == groupName, earlier.version < version else { return false }
+      return earlier.stopReason == .updated && earlier.clientStatus == .complete
     }
   }
 }
