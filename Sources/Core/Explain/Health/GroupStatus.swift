@@ -100,9 +100,12 @@ final class GroupStatus {
   /// A fault must not hide that the deployment has failed, whether that version has caused the fault or might have mended it.
   private func addFailedDeployment(among allocations: [Shared<StoredAllocation>], outdated: Int) {
     guard let deployment, deployment.status == .failed, deployment.taskGroups[counts.name] != nil, let condition,
-      condition.severity == .fault, !counts.reason.contains(job.remedyForFailedDeployment),
+      condition.severity == .fault,
       let faulty = allocations.first(where: { $0.value.id == condition.allocation })?.value
     else { return }
+
+    // A missing instance has a wait reason of its own. Only a delay hides that the next try may fail again.
+    if faulty.isTerminal, condition.wait != .delay { return }
 
     if outdated > 0 || faulty.job.value.version != version {
       counts.reason += "; " + sentence(forFailed: deployment)
