@@ -40,7 +40,7 @@ extension SchedulingRun {
     let isHeldAsAWhole: Bool =
       job.hasDependencies || job.multiregion != nil || state.job(key)?.spec.value.version != job.version
     let hasSingleInstances: Bool = job.taskGroups.allSatisfy { $0.count ?? 1 <= 1 }
-    return !isHeldAsAWhole && hasSingleInstances && !job.hasDistinctRules && job.parentKey == nil
+    return !isHeldAsAWhole && hasSingleInstances && !mayPlaceUnderDistinctRules(job) && job.parentKey == nil
   }
 
   /// Whether a deployment counts the allocation's node already, and has nothing left to do there.

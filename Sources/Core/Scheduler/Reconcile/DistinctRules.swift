@@ -35,13 +35,17 @@ extension SchedulingRun {
     return places.admit(byClaim(staying), to: job, state).union(moving)
   }
 
+  /// An earlier version counts too, because it may be placed again while a rollout is halted.
+  func mayPlaceUnderDistinctRules(_ job: Job) -> Bool {
+    job.hasDistinctRules || state.job(key)?.versions.contains(where: \.spec.value.hasDistinctRules) == true
+  }
+
   /// Fills in `distinctPlaces` for a system or sysbatch job.
   /// - Returns: the allocations that have to leave their nodes.
   mutating func holdDistinctPlaces(of job: Job, _ allocations: [Shared<StoredAllocation>]) -> Set<Identifier> {
-    // An earlier version may be placed again while a rollout is halted.
     let hasRules: Bool =
-      job.hasDistinctRules || allocations.contains { !$0.value.runs(job) && $0.value.job.value.hasDistinctRules }
-      || state.job(key)?.versions.contains(where: \.spec.value.hasDistinctRules) == true
+      mayPlaceUnderDistinctRules(job)
+      || allocations.contains { !$0.value.runs(job) && $0.value.job.value.hasDistinctRules }
     guard hasRules else { return [] }
 
     let suitability: NodeSuitability = .init(job: job, columns: columns)
