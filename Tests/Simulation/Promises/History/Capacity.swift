@@ -116,10 +116,25 @@ extension ClusterHistory {
       $0.hasSucceeded || $0.isLive && !$0.isMoving && $0.version == job.version
     }
     let needNoSpace = Set((settled + own).map(\.index))
-    if shape(of: job).isOnEveryNode || needNoSpace.isSuperset(of: 0..<job.count(of: number)) {
+    if let due = own.first(where: { awaitsOnlyPlacement($0, of: job) }) {
+      kept.removeAll { $0.id == due.id }
+    } else if shape(of: job).isOnEveryNode || needNoSpace.isSuperset(of: 0..<job.count(of: number)) {
       kept.removeAll { $0.id == own.first?.id }
     }
     return kept.reduce(view.volumeCopies.contains(node) ? cluster.volumeSize : 0) { $0 + group(of: $1).disk }
+  }
+
+  /// Whether the service's instance of an ended allocation is wanted, and no delay or deployment holds it back.
+  private func awaitsOnlyPlacement(_ ended: AllocationView, of job: JobView) -> Bool {
+    guard shape(of: job).kind == .service, ended.clientStatus == "complete", ended.version == job.version,
+      ended.index < job.count(of: ended.group)
+    else { return false }
+
+    let isHeld = job.deployment.map { $0.status != "successful" } ?? false
+    let hasSuccessor = job.allocations(of: ended.group).contains {
+      $0.index == ended.index && $0.createIndex > ended.createIndex
+    }
+    return !isHeld && !hasSuccessor
   }
 
   /// Whether the port, the GPUs and the volume that a group needs are free.

@@ -45,10 +45,21 @@ extension ClusterHistory {
       if excuses(.rescheduleDelay, if: reasons.contains("delay") && hasLongDelay) { return nil }
       if excuses(.awaitsNode, if: reasons.contains("disconnected")) { return nil }
 
-      // A restore has forgotten that the volume went to a node which is off now.
-      let mayBeOnLostNode = view.volumeNode == nil && view.nodes.contains { !$0.isReady }
-      if reasons.contains("volume"), mayBeOnLostNode, wasRestored(from: 0, to: view.time) { return nil }
+      let namesCommand = reasons.contains("volume") && job.reason.contains("is unavailable; `serai volume status ")
+      if excuses(.awaitsDisk, if: namesCommand && isVolumeTrailBroken(in: view)) { return nil }
       return (job, [])
+    }
+  }
+
+  /// Whether the volume was on a node before a restore, and that node is off now. The servers then cannot find the
+  /// volume by themselves.
+  private func isVolumeTrailBroken(in view: ClusterView) -> Bool {
+    let restores = steps([.restoreSnapshot], from: 0, to: view.time)
+    guard view.volumeNode == nil, let restored = restores.map(\.until).max() else { return false }
+
+    let earlier = views.filter { $0.time <= restored }
+    return view.nodes.contains { node in
+      !node.isReady && earlier.contains { $0.volumeNode == node.number || $0.volumeCopies.contains(node.number) }
     }
   }
 

@@ -72,6 +72,9 @@ extension ClusterHistory {
       guard between.index == new.first.index, !between.isStandby, old.first.createIndex < between.createIndex,
         between.createIndex < new.first.createIndex
       else { return false }
+
+      // A canary that was never promoted has had only its own disk.
+      if between.isCanary { return false }
       if between.node != old.first.node, wasLost(old.first.node, from: placed, to: placed) { return true }
 
       return between.node != new.first.node

@@ -301,14 +301,20 @@ private struct JobGoal {
   private func isOutOfTime(_ life: AllocationLife) -> Bool {
     guard let limit = shape.workingTime else { return false }
 
-    // A restore can bring back an allocation that had ended.
+    // A restore can bring back an allocation that had ended. If it then reaches its limit, it ends as `complete`.
     let lastAlive = life.changes.last { !$0.view.hasEnded }?.time ?? 0
-    let end = life.changes.first { $0.time > lastAlive }?.time ?? view.time
-    let age = end - life.placedAfter
+    let lastEnd = life.changes.first { $0.time > lastAlive }?.time
+    let end = life.last.clientStatus == "complete" ? lastEnd : life.firstTime(\.hasEnded)
+    let period = life.placedAfter...max(end ?? view.time, life.placedAfter)
+    let age = period.upperBound - period.lowerBound
+    if age >= limit { return true }
 
-    let clockSteps = history.steps([.stepClock], from: life.placedAfter, to: end)
-    let error = clockSteps.filter { $0.node == nil || $0.node == life.first.node }.reduce(0) { $0 + abs($1.amount) }
-    return age >= limit || excuses(.wrongClock, if: age + error >= limit)
+    // Only the node's wall clock carries the time over a reboot.
+    let own = history.steps([.stepClock, .cutPower, .shutDown], from: period.lowerBound, to: period.upperBound)
+      .filter { $0.node == life.first.node }
+    let hasRebooted = own.contains { $0.action != .stepClock }
+    let error = own.filter { $0.action == .stepClock }.reduce(0) { $0 + abs($1.amount) }
+    return excuses(.wrongClock, if: hasRebooted && age + error >= limit)
   }
 
   /// The failed allocations that have no successor yet.

@@ -77,11 +77,15 @@ extension ClusterHistory {
         let present = job.allocations(of: group.number).filter { !$0.hasEnded }
         let isSteady = present.count == group.count && present.allSatisfy { $0.isJudged && $0.version == job.version }
 
-        // A move that has begun uses the budget, also between two tries at preparing it.
-        let hasBegun = job.allocations(of: group.number).contains { standby in
-          standby.isStandby && present.contains { $0.isMoving && $0.index == standby.index }
+        // A move that has begun holds up the other moves, also between two tries at preparing it.
+        let standbys = job.allocations(of: group.number).filter { $0.isStandby && $0.version == job.version }
+        let begun = present.filter { old in
+          old.isMoving && standbys.contains { $0.index == old.index && $0.createIndex > old.createIndex }
         }
-        return isSteady && !hasBegun && present.contains { view.node($0.node)?.isDraining == true }
+        let draining = present.filter { view.node($0.node)?.isDraining == true }
+        let waitsForOtherMove = draining.contains { old in begun.contains { $0.id != old.id } }
+
+        return isSteady && !draining.isEmpty && !waitsForOtherMove
           && !nodes(fitting: group.number, of: job, in: view).isEmpty
       }
       return waiting.map { "\(job.id).\($0.number) may overlap, but its drain waits for the budget" }

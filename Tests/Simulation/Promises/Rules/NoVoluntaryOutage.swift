@@ -167,9 +167,13 @@ extension ClusterHistory {
     // A signal before the servers' stop is a restart in place.
     let nextView: Milliseconds = views(from: time, to: time).last?.time ?? time
     guard let stopped = old.firstTime({ $0.desiredStatus != "run" }), stopped <= nextView,
-      views(from: stopped, to: stopped).contains(where: { $0.node(old.first.node)?.isDraining == true }),
-      !drains(of: old, by: auditedStops[old.first.id]?.last ?? time).isEmpty
+      views(from: stopped, to: stopped).contains(where: { $0.node(old.first.node)?.isDraining == true })
     else { return false }
+
+    // A drain that began after the order did not cause the stop. An older audited order was a template's restart.
+    let orders: [Milliseconds] = auditedStops[old.first.id] ?? []
+    let ordered = orders.last { $0 >= stopped - cluster.latency } ?? time
+    if drains(of: old, by: ordered).isEmpty { return false }
 
     let new: AllocationLife? = allocations.last {
       $0 !== old && $0.job.id == old.job.id && $0.first.group == old.first.group && $0.first.index == old.first.index
