@@ -27,7 +27,8 @@ package struct DisruptionBudget {
       case changing
       /// It has taken a new version without a stop, serves, and has yet to get its verdict.
       case updatedInPlace
-      /// It has had its verdict, and has crashed or been broken by a value since. It may never get over that.
+      /// It has had its verdict, and has crashed, been restarted or been broken by a value since.
+      /// It may never get over that.
       case recovering
       /// It still serves, but a stop has been granted to it.
       case leaving
@@ -114,11 +115,10 @@ package struct DisruptionBudget {
     let isGranted: Bool = hasStandby || transition.migrate == true && allocation.nextAllocation.isNone
     if isGranted { return member.availability.mayServe ? .leaving : .changing }
     guard member.availability.isUnproven else { return .steady }
-    if allocation.deploymentStatus?.healthy != nil, !allocation.condition.isVerifying { return .recovering }
+    if allocation.deploymentStatus?.healthy != nil { return .recovering }
 
     let isOlderThanVersion = allocation.createIndex < allocation.job.value.jobModifyIndex ?? 0
-    let lacksOnlyVerdict =
-      member.availability.serves && allocation.deploymentStatus?.healthy == nil && !allocation.condition.isVerifying
+    let lacksOnlyVerdict = member.availability.serves && !allocation.condition.isVerifying
     return isOlderThanVersion && lacksOnlyVerdict ? .updatedInPlace : .changing
   }
 
