@@ -186,11 +186,7 @@ extension GroupReconciler {
     let isForOriginal: Bool = prefersOriginal(original, replacement)
     let (preferred, other) = isForOriginal ? (original, replacement) : (replacement, original)
     let keepPreferred: Verdict = isForOriginal ? .keepOriginal : .keepReplacement
-
-    // A newer version's copy is its rollout's to judge.
-    guard !isBatch, let state = state?.value, preferred.version == other.version || isForOriginal else {
-      return keepPreferred
-    }
+    guard !isBatch, let state = state?.value else { return keepPreferred }
 
     func serves(_ allocation: StoredAllocation) -> Bool {
       // A copy can get a turn with a template just because the other copy serves.
