@@ -36,11 +36,21 @@ struct FollowedTopics {
   private(set) var version: UInt64 = 0
   private var trimAt: Int = mostUnheld
 
+  /// Follows a topic, or asks again for one that was refused.
+  ///
+  /// The server forgets a topic that it refuses, as it does a namespace's topics once the node runs nothing there. An allocation
+  /// that is still stopping may hold the topic until the next one needs it.
   /// - Returns: whether the server has to be told.
   mutating func add(_ topic: CatalogTopic, now: ContinuousClock.Instant) -> Bool {
-    if entries.keys.contains(topic) { return false }
-    if entries.count >= trimAt { trim() }
-    entries[topic] = Entry(began: now, released: now, mayBeEmpty: topic.kind == .intentions)
+    if entries.keys.contains(topic) {
+      guard entries[topic]?.refusal != nil else { return false }
+      entries[topic]?.refusal = nil
+      entries[topic]?.isCurrent = false
+    } else {
+      if entries.count >= trimAt { trim() }
+      entries[topic] = Entry(began: now, released: now, mayBeEmpty: topic.kind == .intentions)
+    }
+
     unsent.insert(topic)
     return true
   }
@@ -48,7 +58,7 @@ struct FollowedTopics {
   mutating func release(_ topic: CatalogTopic, now: ContinuousClock.Instant) {
     entries[topic]?.holders -= 1
     entries[topic]?.released = now
-    // The next reader asks again.
+    // The server no longer keeps this copy current.
     if let entry = entries[topic], entry.holders == 0, entry.refusal != nil { entries[topic] = nil }
   }
 

@@ -44,6 +44,31 @@ import Testing
     #expect(topics.entries[CatalogTopic(.service, "db")]?.copy.isKnown == true)
   }
 
+  @Test mutating func aRefusedTopicIsAskedForAgainWhileItIsHeld() {
+    let topic = CatalogTopic(.service, "db")
+    use("db")
+    topics.entries[topic]?.holders = 1
+    _ = topics.takeInterest()
+    fill("db")
+    use("db")
+    #expect(topics.takeInterest() == nil)
+
+    var heading = CatalogMessage()
+    heading.topic = topic.description
+    heading.refusal = "the node runs nothing in this namespace"
+    _ = topics.apply([TopicUpdate(heading: heading)], at: 6)
+    #expect(topics.entries[topic]?.refusal == heading.refusal)
+
+    use("db")
+    #expect(topics.takeInterest()?.added == ["service/db": 7])
+    #expect(topics.entries[topic]?.refusal == nil)
+    #expect(topics.entries[topic]?.isCurrent == false)
+
+    // Readers that wait for the answer are woken even if it changes nothing.
+    #expect(fill("db") == 1)
+    #expect(topics.entries[topic]?.isCurrent == true)
+  }
+
   @Test mutating func onlyAWholeCopyBeginsATopicAndOnlyAChangeWakesIt() {
     for name in ["db", "other"] { use(name) }
     fill("db", isWhole: false)
