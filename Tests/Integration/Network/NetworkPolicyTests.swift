@@ -202,6 +202,24 @@ struct NetworkPolicyTests {
     }
   }
 
+  /// Some programs look a name up only once, as nginx does.
+  @Test func anAddressThatWasResolvedIsOpenAgainWhenItsPolicyReturns() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      let agent = try await start(host)
+      try await apply(policy("deny", "api.test:8000"), agent)
+      try await agent.submit("caller", shellJob("caller", script: "sleep 600", group: networkBlock()))
+      let caller = try await agent.allocation(of: "caller", being: "running")
+      try await expect(["api.test:8000": 0, "10.213.0.53:8001": 7], from: caller, agent)
+
+      try await apply("", agent)
+      try await expect(["10.213.0.53:8001": 0], from: caller, agent)
+
+      try await apply(policy("deny", "api.test:8000"), agent)
+      try await expect(["10.213.0.53:8001": 7, "10.213.0.53:8000": 0], from: caller, agent)
+    }
+  }
+
   @Test func aGangAndAStoppingServiceStayReachable() async throws {
     try await Scratch.with { scratch in
       let host = try await NetworkHost(scratch)

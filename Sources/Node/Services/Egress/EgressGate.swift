@@ -104,15 +104,18 @@ package final class EgressGate: Sendable {
         network.machines = nil
         return (network.version, network.instances) = (version, nil)
       }
-      let answers: [Answer: ContinuousClock.Instant] =
-        network.version == version ? [:] : state.withLock { $0.resolved.answers }
       var changes: EgressFilter.Changes = EgressFilter.Changes()
       if network.version != version {
         changes.ruleset = policy.ruleset
         changes.ruleset?.nodeAddresses = try Self.nodeAddresses()
-        // Before the rules, so that a connection which the new policy names is not cut.
-        if network.version > 0 { try? open(answers, by: policy, in: filter) }
       }
+
+      // Earlier answers are opened before the rules change, so that a connection which the new policy names is not cut. That
+      // fails if the network has no table yet.
+      let answers: [Answer: ContinuousClock.Instant] =
+        network.version == version ? [:] : state.withLock { $0.resolved.answers }
+      let areAnswersOpen: Bool = (try? open(answers, by: policy, in: filter)) != nil
+
       if let instances = policy.instances, instances != network.instances {
         changes.services = (network.instances.take(), instances)
       }
@@ -120,6 +123,9 @@ package final class EgressGate: Sendable {
         changes.machines = (network.machines.take(), machines)
       }
       try filter.apply(changes)
+      // A failure is no reason to end tasks: their next lookup opens the address.
+      if !areAnswersOpen { try? open(answers, by: policy, in: filter) }
+
       network.machines = policy.machines?.addresses ?? network.machines
       (network.version, network.instances) = (version, policy.instances ?? network.instances)
     }
