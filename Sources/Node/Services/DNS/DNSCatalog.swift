@@ -77,7 +77,7 @@ final class DNSCatalog: Sendable {
     live?.feed.lookUp(topics)
   }
 
-  private var localServices: LocalServices {
+  var localServices: LocalServices {
     let before: LocalServices = earlier.withLock { $0.local }
     guard var local = live?.localServices else { return before }
     // An agent answers before it has described its node.

@@ -104,6 +104,10 @@ package final class DNSServer: Sendable {
     }
     state.withLock { $0.isHostAsked = held.listeners[Self.host] != nil }
 
+    if let catalog {
+      for sockets in held.listeners.values { sockets.gating?.gate.fallBack(on: catalog) }
+    }
+
     // One that cannot be watched is closed, and made anew for its task.
     for (id, sockets) in held.listeners { try? add(sockets, as: id) }
   }
@@ -145,6 +149,8 @@ package final class DNSServer: Sendable {
 
   /// Puts the queries of a namespace under a network policy, or under none. Call it again when the gate's settings change.
   package func setGate(_ gate: EgressGate?, of network: OwnNetwork) {
+    if let catalog { gate?.fallBack(on: catalog) }
+
     let gating: DNSGating? = gate.map { DNSGating(gate: $0, path: network.namespacePath, version: $0.version) }
     state.withLock { state in
       // A listener that was taken over comes with a gate of its own.

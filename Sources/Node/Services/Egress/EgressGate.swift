@@ -265,6 +265,17 @@ package final class EgressGate: Sendable {
   /// Takes over the `aliases` of another gate of this allocation.
   func restore(aliases: [ResolvedNames.Alias]) { state.withLock { $0.resolved.restore(aliases, now: .now) } }
 
+  /// Until the servers have answered, takes the host names of services from the copies that DNS is answered from.
+  func fallBack(on catalog: DNSCatalog) {
+    guard current.policy.instances == nil else { return }
+
+    let parts: DNSCatalog.Parts = catalog.parts
+    let local: LocalServices = catalog.localServices
+    state.withLock { state in
+      if state.policy.instances == nil { state.policy.followAliases(in: parts, local: local) }
+    }
+  }
+
   /// Repeats the lookups that are due, in the background, and closes the addresses that their names have lost.
   package func refreshNames() {
     let policy: EgressPolicy = current.policy
@@ -309,7 +320,10 @@ package final class EgressGate: Sendable {
       return zone
     }
     var contents: CatalogContents = CatalogContents()
-    contents.nodes = zone.contents.nodes.filter { IPAddress($0.address).map(policy.leads) == true }
+    // Without the servers only the kernel knows which nodes are reachable, and it still refuses the others.
+    contents.nodes = zone.contents.nodes.filter {
+      policy.instances == nil || IPAddress($0.address).map(policy.leads) == true
+    }
     guard case .service(let service, _, _) = name else { return CatalogZone(region: zone.region, contents: contents) }
     for (key, all) in zone.contents.services {
       let shown: [CatalogInstance] = isNamed(key) ? all : all.filter { $0.namespace == policy.settings.namespace }

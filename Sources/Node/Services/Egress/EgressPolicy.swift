@@ -91,20 +91,12 @@ struct EgressPolicy: Sendable {
   /// - Parameter records: those of `topics`.
   mutating func follow(_ records: [CatalogRecords], local: LocalServices?) {
     let byTopic: [CatalogTopic: CatalogRecords] = Dictionary(zip(topics, records)) { first, _ in first }
-    (instances, aliases) = ([:], [])
+    followAliases(in: byTopic, local: local)
+
+    instances = [:]
     for (rule, mark) in names {
       guard case .service(let name) = rule.target else { continue }
-      // A job of the namespace could offer the name with any address.
-      var found: [CatalogInstance] = [CatalogTopic(.service, name), CatalogTopic(.mesh, name)].flatMap {
-        byTopic[$0]?.instances ?? []
-      }.filter { $0.namespace != settings.namespace }
-      found +=
-        local?.instances(of: name, agents: CatalogTopic(agentsOf: name).flatMap { byTopic[$0] }, isOnHost: false) ?? []
-      for instance in found {
-        guard let port = rule.port ?? UInt16(exactly: instance.service.port), port > 0 else { continue }
-        if IPAddress(instance.service.address) == nil, instance.service.address.first != "*" {
-          aliases.append((EgressRule(.host(instance.service.address.lowercased()), port: port), mark))
-        }
+      for (instance, port) in namedInstances(of: rule, in: byTopic, local: local) {
         add(instance.service.address, port, on: instance.node.id, mark)
       }
       for unlisted in byTopic[CatalogTopic(.service, name)]?.registrations ?? []
@@ -114,6 +106,37 @@ struct EgressPolicy: Sendable {
     }
     for peer in records.first?.registrations ?? [] where peer.port > 0 {
       add(peer.address, UInt16(clamping: peer.port), on: peer.nodeID, EgressRuleset.lastingMark)
+    }
+  }
+
+  /// Allows the host names that instances of the named services have as their addresses.
+  mutating func followAliases(in catalog: DNSCatalog.Parts, local: LocalServices?) {
+    aliases = []
+    for (rule, mark) in names {
+      for (instance, port) in namedInstances(of: rule, in: catalog, local: local) {
+        let host: String = instance.service.address
+        guard IPAddress(host) == nil, host.first != "*" else { continue }
+        aliases.append((EgressRule(.host(host.lowercased()), port: port), mark))
+      }
+    }
+  }
+
+  /// The instances that an entry opens, each with its open port. Empty unless the entry names a service.
+  private func namedInstances(of rule: EgressRule, in catalog: DNSCatalog.Parts, local: LocalServices?)
+    -> [(CatalogInstance, UInt16)]
+  {
+    guard case .service(let name) = rule.target else { return [] }
+
+    // A job of the namespace could offer the name with any address. The catalog's file does not say whose an instance is.
+    let ofJobs: [CatalogInstance] = [CatalogTopic(.service, name), CatalogTopic(.mesh, name)]
+      .flatMap { catalog[$0]?.instances ?? [] }
+      .filter { !$0.namespace.isEmpty && $0.namespace != settings.namespace }
+    let agents: CatalogRecords? = CatalogTopic(agentsOf: name).flatMap { catalog[$0] }
+    let ofAgents: [CatalogInstance] = local?.instances(of: name, agents: agents, isOnHost: false) ?? []
+
+    return (ofJobs + ofAgents).compactMap { instance in
+      guard let port = rule.port ?? UInt16(exactly: instance.service.port), port > 0 else { return nil }
+      return (instance, port)
     }
   }
 
