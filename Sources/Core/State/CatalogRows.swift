@@ -83,7 +83,8 @@ extension StateReader {
   private func heldEndpoints(of allocation: StoredAllocation) -> [ServiceRegistration] {
     // Through `shutdown_delay` it has left the catalog, and serves those who have not heard.
     let isStopping: Bool = allocation.isServerTerminal && !allocation.isClientTerminal
-    let labels: [String] = isStopping ? allocation.group?.allServices.map(\.portLabel) ?? [] : []
+    let labels: [String] =
+      isStopping ? allocation.group?.allServices.map(\.portLabel) ?? [] : allocation.drainingPorts.map(\.port.label)
 
     let draining: [PortMapping] = allocation.ports.filter { labels.contains($0.label) }
     return heldEndpoints(of: allocation, services: allocation.liveServices, ports: draining)

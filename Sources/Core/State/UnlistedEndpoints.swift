@@ -5,12 +5,19 @@ import Codec
 import Model
 
 extension StoredAllocation {
-  /// The published ports of its services, by name in lower case, from its stop until its end.
+  /// The published ports of its services, by name in lower case, from its stop until its end. While it runs, they are
+  /// those of the tasks that offer no service, since a task that restarts has a `shutdown_delay` too.
   var drainingPorts: [(name: String, port: PortMapping)] {
-    guard isServerTerminal, !isClientTerminal, !ports.isEmpty, let group, group.longestShutdownDelay > .zero else {
-      return []
-    }
-    return ([nil] + group.tasks.map(Optional.some)).flatMap { task in
+    guard !ports.isEmpty, !isClientTerminal, isServerTerminal || clientStatus == .running else { return [] }
+    guard let group, group.longestShutdownDelay > .zero else { return [] }
+
+    // Nil stands for the group, whose services stay in the catalog through a restart.
+    let owners: [JobTask?] =
+      isServerTerminal
+      ? [nil] + group.tasks.map(Optional.some)
+      : group.tasks.filter { task in !reportedServices.contains { $0.task == task.name } }.map(Optional.some)
+
+    return owners.flatMap { task in
       (task?.services ?? group.services).filter { $0.address.isEmpty }.flatMap { service in
         ports.filter { $0.label == service.portLabel }.map {
           (job.value.claimedName(of: service, in: group, task).lowercased(), $0)

@@ -136,6 +136,52 @@ import Testing
     #expect(cluster.state.reader.catalog.isEmpty && cluster.state.reader.index(of: .catalog) == cluster.index)
   }
 
+  @Test func aRestartingTaskKeepsItsPortOpenForNetworkPolicies() throws {
+    var declared = Service()
+    declared.name = "web"
+    declared.portLabel = "http"
+    var job = makeJob("job")
+    job.taskGroups[0].tasks[0].services = [declared]
+    job.taskGroups[0].tasks[0].shutdownDelay = .seconds(5)
+
+    var placement = Placement()
+    placement.id = identifier(100)
+    placement.ports = [makePort(20_001)]
+    var plan = PlanResult()
+    plan.evaluationID = identifier(9_000)
+    plan.namespace = "default"
+    plan.jobID = "job"
+    plan.nodes = [identifier(1)]
+    plan.placements = [placement]
+
+    var cluster = Cluster()
+    try cluster.addNodes(1...1)
+    try cluster.register(job)
+    try cluster.apply(.planResult(plan))
+
+    /// For the callers in its own namespace, and for those that name the service.
+    func openPorts(in cluster: Cluster) -> [[Int]] {
+      let reader = cluster.state.reader
+      return [CatalogTopic(.peers, "default"), CatalogTopic(.service, "web")].map { topic in
+        reader.keys(of: topic).flatMap { reader.row($0, of: topic).registrations.map(\.port) }
+      }
+    }
+
+    // Until the allocation runs, a program of the host may have the port.
+    #expect(openPorts(in: cluster) == [[], []])
+
+    var offered = Self.service(20_001)
+    offered.task = "main"
+    for services in [[offered], []] {
+      _ = try offer(services, by: 100, in: &cluster)
+      #expect(openPorts(in: cluster) == [[20_001], [20_001]])
+    }
+    #expect(cluster.state.reader.registrations(ofService: Self.web).isEmpty)
+
+    _ = try offer(nil, by: 100, in: &cluster, .failed)
+    #expect(openPorts(in: cluster) == [[], []])
+  }
+
   @Test func aSnapshotHasThem() throws {
     var cluster = try Self.cluster()
     _ = try offer([Self.service(20_001, tags: ["a"])], by: 100, in: &cluster)
