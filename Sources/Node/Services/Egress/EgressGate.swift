@@ -104,15 +104,18 @@ package final class EgressGate: Sendable {
         network.machines = nil
         return (network.version, network.instances) = (version, nil)
       }
-      let answers: [Answer: ContinuousClock.Instant] =
-        network.version == version ? [:] : state.withLock { $0.resolved.answers }
       var changes: EgressFilter.Changes = EgressFilter.Changes()
       if network.version != version {
         changes.ruleset = policy.ruleset
         changes.ruleset?.nodeAddresses = try Self.nodeAddresses()
-        // Before the rules, so that a connection which the new policy names is not cut.
-        if network.version > 0 { try? open(answers, by: policy, in: filter) }
       }
+
+      // Earlier answers are opened before the rules change, so that a connection which the new policy names is not cut. That
+      // fails if the network has no table yet.
+      let answers: [Answer: ContinuousClock.Instant] =
+        network.version == version ? [:] : state.withLock { $0.resolved.answers }
+      let areAnswersOpen: Bool = (try? open(answers, by: policy, in: filter)) != nil
+
       if let instances = policy.instances, instances != network.instances {
         changes.services = (network.instances.take(), instances)
       }
@@ -120,6 +123,9 @@ package final class EgressGate: Sendable {
         changes.machines = (network.machines.take(), machines)
       }
       try filter.apply(changes)
+      // A failure is no reason to end tasks: their next lookup opens the address.
+      if !areAnswersOpen { try? open(answers, by: policy, in: filter) }
+
       network.machines = policy.machines?.addresses ?? network.machines
       (network.version, network.instances) = (version, policy.instances ?? network.instances)
     }
@@ -259,6 +265,17 @@ package final class EgressGate: Sendable {
   /// Takes over the `aliases` of another gate of this allocation.
   func restore(aliases: [ResolvedNames.Alias]) { state.withLock { $0.resolved.restore(aliases, now: .now) } }
 
+  /// Until the servers have answered, takes the host names of services from the copies that DNS is answered from.
+  func fallBack(on catalog: DNSCatalog) {
+    guard current.policy.instances == nil else { return }
+
+    let parts: DNSCatalog.Parts = catalog.parts
+    let local: LocalServices = catalog.localServices
+    state.withLock { state in
+      if state.policy.instances == nil { state.policy.followAliases(in: parts, local: local) }
+    }
+  }
+
   /// Repeats the lookups that are due, in the background, and closes the addresses that their names have lost.
   package func refreshNames() {
     let policy: EgressPolicy = current.policy
@@ -303,7 +320,10 @@ package final class EgressGate: Sendable {
       return zone
     }
     var contents: CatalogContents = CatalogContents()
-    contents.nodes = zone.contents.nodes.filter { IPAddress($0.address).map(policy.leads) == true }
+    // Without the servers only the kernel knows which nodes are reachable, and it still refuses the others.
+    contents.nodes = zone.contents.nodes.filter {
+      policy.instances == nil || IPAddress($0.address).map(policy.leads) == true
+    }
     guard case .service(let service, _, _) = name else { return CatalogZone(region: zone.region, contents: contents) }
     for (key, all) in zone.contents.services {
       let shown: [CatalogInstance] = isNamed(key) ? all : all.filter { $0.namespace == policy.settings.namespace }
