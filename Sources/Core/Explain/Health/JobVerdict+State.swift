@@ -185,9 +185,7 @@ private struct JobJudge {
   private var ofActiveDeployment: JobVerdict? {
     guard let deployment, deployment.isActive else { return nil }
 
-    let unpromoted = deployment.taskGroups.values.filter(\.awaitsPromotion)
-    let needsPromotion =
-      unpromoted.contains { !$0.autoPromote } && deployment.obstacleToPromotion(state) == nil
+    let needsPromotion = deployment.needsManualPromotion(state)
     let needsUnblocking = deployment.status == .blocked && LegacyText.asksToUnblock(deployment.statusDescription)
     guard deployment.status == .paused || needsPromotion || needsUnblocking else { return verdict(.pending) }
 

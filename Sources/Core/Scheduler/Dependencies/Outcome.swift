@@ -104,15 +104,19 @@ package enum Outcome: Equatable {
     return ofDeployment(of: stored.key, state)
   }
 
-  /// Whether an update has yet to replace some allocations. Until then, canaries or a system job's first nodes can be all
+  /// Whether an update is still to replace some allocations by itself. Until then, a system job's first nodes can be all
   /// that there is of the current version, and their health would pass for the job's.
   private static func isBeingUpdated(
     _ stored: StoredJob, _ allocations: [Shared<StoredAllocation>], _ state: StateReader
   ) -> Bool {
     let job: Job = stored.spec.value
+    let deployment: Deployment? = state.currentDeployment(ofJob: stored.key)
 
     // A deployment can succeed without some nodes, which then keep the earlier version.
-    guard job.isLongRunning, state.currentDeployment(ofJob: stored.key)?.status != .successful else { return false }
+    guard job.isLongRunning, deployment?.status != .successful else { return false }
+
+    // The waiting job may be the test that decides on the promotion. Each would then wait for the other.
+    if deployment?.needsManualPromotion(state) == true { return false }
 
     return allocations.contains { !$0.value.runs(job) && !$0.value.isTerminal && $0.value.clientStatus != .unknown }
   }
@@ -196,6 +200,14 @@ package enum Outcome: Equatable {
       return .impossible("has failed (\(cause.sentence))")
     }
     return .impossible(last.contains(where: \.hasRunOutOfTime) ? "exceeded its max_run_duration" : "has failed")
+  }
+}
+
+extension Deployment {
+  /// Whether all its canaries are healthy, and it goes on only when somebody promotes them.
+  package func needsManualPromotion(_ state: StateReader) -> Bool {
+    let isManual: Bool = taskGroups.values.contains { $0.awaitsPromotion && !$0.autoPromote }
+    return isActive && isManual && obstacleToPromotion(state) == nil
   }
 }
 

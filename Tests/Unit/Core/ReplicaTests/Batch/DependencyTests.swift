@@ -223,28 +223,43 @@ import Testing
     #expect(cluster.running("app").map(\.job.value.version) == [9, 9, 9] && cluster.violations == [])
   }
 
-  @Test(arguments: ["service", "system"]) func aJobIsNotHealthyBeforeItsUpdateHasReachedAllAllocations(type: String)
-    throws
-  {
+  /// Returns a cluster five minutes after a new version of `db` was submitted, together with a job that waits for its health.
+  private func updating(_ first: Jobfile) throws -> PlayedCluster {
     var cluster = PlayedCluster.batch(nodes: 3)
-    let update = type == "service" ? "canary = 1" : "max_parallel = 1"
-    var database = Jobfile(id: "db", type: type, group: "update {\n\(update)\n}")
-    try cluster.submit(database)
+    try cluster.submit(first)
     cluster.run(for: .minutes(2))
 
-    database.task = "env { V = 1 }"
-    try cluster.submit(database, work("report", job: after("job", "db", "healthy")))
+    var second = first
+    second.task = "env { V = 1 }"
+    try cluster.submit(second, work("report", job: after("job", "db", "healthy")))
     cluster.run(for: .minutes(5))
+    return cluster
+  }
 
-    if type == "service" {
-      #expect(!cluster.started.contains("report"))
-      var promotion = DeploymentPromotion()
-      promotion.deployment = try #require(cluster.deployment("db")).id
-      let job = try #require(cluster.stored("db")).spec.value
-      promotion.evaluations = [Evaluation(of: job, because: .deploymentWatcher, random: &cluster.random)]
-      cluster.propose(.deploymentPromotion(promotion))
-      cluster.run(for: .minutes(2))
-    }
+  @Test(arguments: ["max_parallel = 1", "canary = 30\nauto_promote = true"])
+  func aSystemJobIsNotHealthyBeforeItsUpdateHasReachedAllNodes(update: String) throws {
+    let cluster = try updating(Jobfile(id: "db", type: "system", group: "update {\n\(update)\n}"))
+    #expect(cluster.started.last == "report")
+  }
+
+  @Test(arguments: [("service", 1), ("system", 30)])
+  func aJobCanTestCanariesBeforeTheyArePromoted(type: String, canary: Int) throws {
+    let cluster = try updating(Jobfile(id: "db", type: type, group: "update {\ncanary = \(canary)\n}"))
+
+    #expect(cluster.deployment("db")?.taskGroups["web"]?.awaitsPromotion == true)
+    #expect(cluster.health("report").status == .complete)
+  }
+
+  @Test func aServiceWithFewerCanariesThanInstancesIsHealthyOnlyAfterItsUpdate() throws {
+    var cluster = try updating(Jobfile(id: "db", count: 2, group: "update {\ncanary = 1\n}"))
+    #expect(!cluster.started.contains("report"))
+
+    var promotion = DeploymentPromotion()
+    promotion.deployment = try #require(cluster.deployment("db")).id
+    let job = try #require(cluster.stored("db")).spec.value
+    promotion.evaluations = [Evaluation(of: job, because: .deploymentWatcher, random: &cluster.random)]
+    cluster.propose(.deploymentPromotion(promotion))
+    cluster.run(for: .minutes(2))
     #expect(cluster.started.last == "report")
   }
 
