@@ -208,19 +208,13 @@ private struct JobJudge {
     }
 
     // An update without a deployment takes its steps by evaluations and standbys.
-    let isUpdating = deployment?.status != .successful && live.contains(where: isOutdated)
+    let isUpdating = deployment?.status != .successful && live.contains { $0.awaitsUpdate(to: job, state) }
     guard isUpdating || begun.count < health.groups.count else { return JobVerdict(.succeeded, health.reason) }
     if health.status == .degraded { return verdict(.failed) }
 
     let advances = health.status == .deploying || state.activity[stored.key]?.openEvaluations ?? 0 > 0
     let reason = health.reason.isEmpty ? "an earlier version still runs" : health.reason
     return JobVerdict(advances ? .pending : .blocked, reason)
-  }
-
-  /// A system job's update passes ineligible nodes over.
-  private func isOutdated(_ allocation: StoredAllocation) -> Bool {
-    guard allocation.job.value.version != job.version else { return false }
-    return !job.runsOnEveryNode || state.node(allocation.nodeID)?.value.schedulingEligibility == .eligible
   }
 
   /// Nil if the group has as many available instances as it wants.

@@ -118,7 +118,9 @@ package enum Outcome: Equatable {
     // The waiting job may be the test that decides on the promotion. Each would then wait for the other.
     if deployment?.needsManualPromotion(state) == true { return false }
 
-    return allocations.contains { !$0.value.runs(job) && !$0.value.isTerminal && $0.value.clientStatus != .unknown }
+    return allocations.lazy.map(\.value).contains {
+      !$0.isTerminal && $0.clientStatus != .unknown && $0.awaitsUpdate(to: job, state)
+    }
   }
 
   private static func willReport(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
@@ -215,5 +217,11 @@ extension StoredAllocation {
   /// Whether it is of this version of the job.
   func runs(_ version: Job) -> Bool {
     job.value.version == version.version && job.value.createIndex == version.createIndex
+  }
+
+  /// Whether the update to this version is to replace it. A system job's update passes ineligible nodes over.
+  package func awaitsUpdate(to version: Job, _ state: StateReader) -> Bool {
+    if runs(version) { return false }
+    return !version.runsOnEveryNode || state.node(nodeID)?.value.schedulingEligibility == .eligible
   }
 }

@@ -263,6 +263,24 @@ import Testing
     #expect(cluster.started.last == "report")
   }
 
+  @Test(arguments: [0, 1]) func anIneligibleNodeDoesNotKeepASystemJobFromBeingHealthy(maxParallel: Int) throws {
+    var cluster = PlayedCluster.batch(nodes: 3)
+    var agent = Jobfile(id: "agent", type: "system", group: "update {\nmax_parallel = \(maxParallel)\n}")
+    try cluster.submit(agent)
+    cluster.run(for: .minutes(2))
+
+    var closing = NodeEligibilityUpdate()
+    closing.node = try #require(cluster.running("agent").first).nodeID
+    closing.eligibility = .ineligible
+    cluster.propose(.nodeEligibilityUpdate(closing))
+
+    agent.task = "env { V = 1 }"
+    try cluster.submit(agent, work("report", job: after("job", "agent", "healthy")))
+    cluster.run(for: .minutes(5))
+    try #require(cluster.running("agent").contains { $0.job.value.version == 0 })
+    #expect(cluster.started.last == "report")
+  }
+
   @Test func aRollbackFailsTheWaitForAHealthyService() throws {
     var cluster = PlayedCluster.batch()
     var database = Jobfile(id: "db", group: "update {\nauto_revert = true\n}")
