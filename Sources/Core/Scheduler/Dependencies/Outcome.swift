@@ -104,17 +104,23 @@ package enum Outcome: Equatable {
     return ofDeployment(of: stored.key, state)
   }
 
-  /// Whether an update has yet to replace some allocations. Until then, canaries or a system job's first nodes can be all
+  /// Whether an update is still to replace some allocations by itself. Until then, a system job's first nodes can be all
   /// that there is of the current version, and their health would pass for the job's.
   private static func isBeingUpdated(
     _ stored: StoredJob, _ allocations: [Shared<StoredAllocation>], _ state: StateReader
   ) -> Bool {
     let job: Job = stored.spec.value
+    let deployment: Deployment? = state.currentDeployment(ofJob: stored.key)
 
     // A deployment can succeed without some nodes, which then keep the earlier version.
-    guard job.isLongRunning, state.currentDeployment(ofJob: stored.key)?.status != .successful else { return false }
+    guard job.isLongRunning, deployment?.status != .successful else { return false }
 
-    return allocations.contains { !$0.value.runs(job) && !$0.value.isTerminal && $0.value.clientStatus != .unknown }
+    // The waiting job may be the test that decides on the promotion. Each would then wait for the other.
+    if deployment?.needsManualPromotion(state) == true { return false }
+
+    return allocations.lazy.map(\.value).contains {
+      !$0.isTerminal && $0.clientStatus != .unknown && $0.awaitsUpdate(to: job, state)
+    }
   }
 
   private static func willReport(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
@@ -199,9 +205,23 @@ package enum Outcome: Equatable {
   }
 }
 
+extension Deployment {
+  /// Whether all its canaries are healthy, and it goes on only when somebody promotes them.
+  package func needsManualPromotion(_ state: StateReader) -> Bool {
+    let isManual: Bool = taskGroups.values.contains { $0.awaitsPromotion && !$0.autoPromote }
+    return isActive && isManual && obstacleToPromotion(state) == nil
+  }
+}
+
 extension StoredAllocation {
   /// Whether it is of this version of the job.
   func runs(_ version: Job) -> Bool {
     job.value.version == version.version && job.value.createIndex == version.createIndex
+  }
+
+  /// Whether the update to this version is to replace it. A system job's update passes ineligible nodes over.
+  package func awaitsUpdate(to version: Job, _ state: StateReader) -> Bool {
+    if runs(version) { return false }
+    return !version.runsOnEveryNode || state.node(nodeID)?.value.schedulingEligibility == .eligible
   }
 }
