@@ -22,7 +22,7 @@ import Testing
     """
   }
 
-  @Test func jobsOfOneNameArePrunedByRegion() async throws {
+  @Test func jobsOfOneNameArePrunedOnlyWhenTheNameIsGone() async throws {
     try await Scratch.with { scratch in
       let east = try Agent(scratch, .server, label: "east", settings: "region = \"east\"")
       let join = "server_join {\n retry_join = [\"\(east.serfAddress)\"]\n retry_interval = \"200ms\"\n}"
@@ -50,12 +50,23 @@ import Testing
         return running
       }
 
-      #expect(try await apply("one", ["west", nil]) == ["east", "west"])
-      #expect(try await apply("one", [nil]) == ["east"])
-
       // Naming the agent's own region moves nothing.
-      #expect(try await apply("one", ["east"]) == ["east"])
       #expect(try await apply("one", [nil]) == ["east"])
+      #expect(try await apply("one", ["east"]) == ["east"])
+      let unmoved = try await east.succeeds("apply", "-prune", "\(scratch.folder)/one")
+      #expect(!unmoved.contains("also runs"))
+
+      // One folder is applied to each region in turn, as release 0.4 allowed.
+      #expect(try await apply("one", ["west"]) == ["east", "west"])
+      #expect(try await apply("one", ["east"]) == ["east", "west"])
+      let moved = try await east.succeeds("apply", "-prune", "\(scratch.folder)/one")
+      #expect(moved.contains(#"Job "web" also runs in region "west""#))
+      #expect(moved.contains("-region west"))
+
+      // Without the name, the job is pruned in both regions.
+      #expect(try await apply("one", []) == [])
+      #expect(try await apply("one", ["west", nil]) == ["east", "west"])
+      #expect(try await apply("one", []) == [])
       #expect(try await apply("one", ["west"]) == ["west"])
 
       // Another folder has the name in another region, and each prunes only its own job.

@@ -25,6 +25,13 @@ struct AppliedJobs {
     func isSame(as other: Leftover) -> Bool { key == other.key && item == other.item }
   }
 
+  /// What `-prune` finds beside the folder's jobs.
+  struct Leftovers {
+    var toPrune: [Leftover] = []
+    /// Running jobs whose name the folder now has only in other regions.
+    var inOtherRegions: [Leftover] = []
+  }
+
   /// A job of the cluster that becomes this folder's, so that only this folder's `-prune` stops it.
   struct OwnerChange {
     let job: JobIdentity
@@ -109,14 +116,14 @@ struct AppliedJobs {
     }
   }
 
-  func leftovers(beside kept: [PlannedJob]) throws -> [Leftover] {
+  func leftovers(beside kept: [PlannedJob]) throws -> Leftovers {
     let variables: [Variable] = try invocation.client.get("/v1/vars", ["prefix": Self.path], namespace: "*")
     // A list silently leaves out what the token may not see. Reading the variable gives the owners, or else an error.
     let listed = variables.filter { $0.path == Self.path }.map(\.namespace)
     let namespaces = Set(listed + kept.map(\.job.identity.namespace))
     let keptByName = Dictionary(grouping: kept, by: \.job.identity)
 
-    var found: [Leftover] = []
+    var found = Leftovers()
     for namespace in namespaces.sorted() {
       let context = "-prune needs the variable \(Self.path) of namespace \"\(namespace)\", which cannot be read"
       let ledger = try CommandFailure.wrapping(context) { try self.ledger(of: namespace) }
@@ -124,23 +131,34 @@ struct AppliedJobs {
         guard let id = Self.jobID(inItem: item), let mark = Self.mark(text), mark.owner == owner else { continue }
 
         let key = JobIdentity(namespace, id)
-        let namesakes = keptByName[key] ?? []
+        guard let namesakes = keptByName[key] else {
+          let failure = "-prune cannot read job \"\(id)\". If its region is gone, remove \"\(item)\" from \(Self.path)"
+          found.toPrune.append(try CommandFailure.wrapping(failure) { try leftover(key, item: item, mark: mark) })
+          continue
+        }
+
+        // A job is never pruned while the folder has its name. One folder may be applied once for each region, with the
+        // region in a variable, and that looks the same as a job that has moved.
         if namesakes.contains(where: { $0.invocation.settings.region ?? "" == mark.region }) { continue }
 
-        let home = self.home(of: mark, in: namespace)
-        let failure = "-prune cannot read job \"\(id)\". If its region is gone, remove \"\(item)\" from \(Self.path)"
-        let job: Job? = try CommandFailure.wrapping(failure) { try home.client.optional(Self.jobPath(key)) }
-        let running = job?.createIndex == mark.createIndex && job?.stop != true ? job : nil
+        // The job is read only to tell the user of it, so an unreachable region must not fail the run.
+        guard let other = try? leftover(key, item: item, mark: mark), let running = other.running else { continue }
 
-        // The folder still has this name. Only a job that runs in a region which no file names any more is left over.
-        let isKept = namesakes.contains { namesake in
-          guard let running else { return true }
-          return namesake.job.multiregion != nil || running.sharesRegion(with: namesake.current)
-        }
-        if !isKept { found.append(Leftover(key: key, item: item, invocation: home, running: running)) }
+        let isSameJob = namesakes.contains { $0.job.multiregion != nil || running.sharesRegion(with: $0.current) }
+        if !isSameJob { found.inOtherRegions.append(other) }
       }
     }
-    return found.sorted { $0.key < $1.key }
+
+    found.toPrune.sort { $0.key < $1.key }
+    return found
+  }
+
+  /// Reads a marked job in its region.
+  private func leftover(_ key: JobIdentity, item: String, mark: Mark) throws -> Leftover {
+    let home = self.home(of: mark, in: key.namespace)
+    let job: Job? = try home.client.optional(Self.jobPath(key))
+    let isRunning = job?.createIndex == mark.createIndex && job?.stop != true
+    return Leftover(key: key, item: item, invocation: home, running: isRunning ? job : nil)
   }
 
   /// Whether the job is still this folder's. Minutes may pass between the plan and pruning, in which a job that has moved to

@@ -8,6 +8,7 @@ struct ApplyPlan {
   /// All jobs of the folder, changed or not, in the order of their dependencies.
   let jobs: [PlannedJob]
   let leftovers: [AppliedJobs.Leftover]
+  private let inOtherRegions: [AppliedJobs.Leftover]
   private let ownerChanges: [AppliedJobs.OwnerChange]
 
   init(_ folder: ApplyFolder, _ applied: AppliedJobs, _ invocation: Invocation) throws {
@@ -31,7 +32,10 @@ struct ApplyPlan {
 
     jobs = try PlannedJob.inDependencyOrder(planned)
     ownerChanges = try applied.ownerChanges(among: jobs)
-    leftovers = try invocation.has("prune") ? applied.leftovers(beside: jobs) : []
+
+    let found = try invocation.has("prune") ? applied.leftovers(beside: jobs) : AppliedJobs.Leftovers()
+    leftovers = found.toPrune
+    inOtherRegions = found.inOtherRegions
 
     // A generator that fails leaves an empty file, and a missing checkout a broken link. Nothing says which jobs they held.
     if let job = stops.first {
@@ -81,6 +85,11 @@ struct ApplyPlan {
       let key = leftover.key
       let region = leftover.invocation.settings.region.map { " of region \"\($0)\"" } ?? ""
       terminal.print("\(terminal.red("-")) Job: \"\(key.id)\" (stop), in namespace \"\(key.namespace)\"\(region)\n")
+    }
+    for other in inOtherRegions {
+      terminal.print(
+        "Job \"\(other.key.id)\" also runs in region \"\(other.running?.region ?? "")\", and is not pruned while the folder "
+          + "has a job of that name. If it is no longer needed there, run `serai job stop \(other.commandTarget)`")
     }
     for planned in jobs {
       for note in planned.notes { terminal.print("Job \"\(planned.job.id)\": \(note)") }
