@@ -67,7 +67,30 @@ public final class Replication: Subsystem {
   }
 
   /// The leader's work.
+  ///
+  /// A restore of this region starts it afresh. The request that is waiting then describes records that are gone, so its
+  /// answer would not remove the deleted tokens that the snapshot has brought back.
   func keepReplicating() async {
+    while !Task.isCancelled {
+      let restoredAt = reader.restoredAt
+
+      await withDiscardingTaskGroup { group in
+        group.addTask { await self.replicateUntilCancelled() }
+        await waitForRestore(after: restoredAt)
+        group.cancelAll()
+      }
+    }
+  }
+
+  /// Also returns when the task is cancelled.
+  private func waitForRestore(after restoredAt: UInt64) async {
+    // A restore wakes every waiter, whatever it watches.
+    while reader.restoredAt == restoredAt, !Task.isCancelled {
+      _ = await reader(watching: [], deadline: now + .hours(1)) { $0.restoredAt != restoredAt }
+    }
+  }
+
+  private func replicateUntilCancelled() async {
     let logger: Logger = logger.named("replication", ["authoritative_region": authoritativeRegion])
     var index: UInt64 = 0
     var previous: ReplicationAnswer?
