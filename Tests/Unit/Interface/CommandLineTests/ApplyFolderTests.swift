@@ -103,6 +103,32 @@ import Testing
     #expect(outcome.status == status, "\(outcome)")
   }
 
+  /// The volume was created on node 1 and is on node 3. Each number is the node of one file.
+  @Test(arguments: [([2], true), ([1], false), ([3], false), ([2, 3], false)] as [([Int], Bool)])
+  func aVolumeThatHasMovedOnGetsNoEmptyTwin(nodes: [Int], isRefused: Bool) async throws {
+    func node(_ number: Int) -> String { "00000000-0000-4000-8000-00000000000\(number)" }
+
+    var files: [String: String] = [:]
+    for number in nodes {
+      files["\(number).hcl"] = "type = \"host\"\nname = \"data\"\nplugin_id = \"mkdir\"\nnode_id = \"\(node(number))\""
+    }
+    let folder = try TemporaryFolder(files: files)
+
+    let volume = """
+      {"ID": "\(Canned.deployment)", "Name": "data", "Namespace": "default", "PluginID": "mkdir", "State": "ready",
+       "FirstNodeID": "\(node(1))", "NodeID": "\(node(3))",
+       "RequestedCapabilities": [{"AccessMode": "single-node-writer", "AttachmentMode": "file-system"}]}
+      """
+    let answers: [String: [FakeAgent.Answer]] = [
+      "GET /v1/namespace/default": ["{}"], "GET /v1/volumes": [.init("[\(volume)]")],
+      "GET /v1/volume/host/\(Canned.deployment)": [.init(volume)],
+    ]
+    let (outcome, _) = try await FakeAgent.run(["apply", "-dry-run", folder.path], answers)
+
+    #expect(outcome.errors.contains("has moved to node \(node(3))") == isRefused, "\(outcome)")
+    #expect(outcome.output.contains("Host Volume") == (nodes.count == 2), "\(outcome)")
+  }
+
   @Test(arguments: [("apply", ""), ("run", "/a.hcl")])
   func variableFilesAreReadOnceAndStoredAsOne(command: String, file: String) async throws {
     let jobspec = "variable \"tag\" {}\nvariable \"note\" {}\njob \"a\" {\n meta { tag = var.tag }\n}"

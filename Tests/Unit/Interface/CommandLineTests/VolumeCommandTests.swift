@@ -21,4 +21,40 @@ import Testing
     #expect(outcome.errors.contains("to delete \"db-backup\", give its whole id"))
     #expect(!agent.asked.contains { $0.hasPrefix("DELETE") })
   }
+
+  private static let stagingID: String = "db41e07a-0000-4000-8000-000000000001"
+  private static let staging: String = #"{"ID": "\#(stagingID)", "Name": "db-staging", "Namespace": "default"}"#
+
+  @Test(arguments: [
+    ["delete", "-type", "host", "db"], ["export", "db", "/dev/null"], ["import", "db", "/dev/null"], ["move", "db"],
+    ["recover", "-empty", "db"],
+  ])
+  func aHostVolumeThatOnlyBeginsAlikeIsLeftAlone(_ words: [String]) async throws {
+    let (outcome, agent) = try await FakeAgent.run(["volume"] + words, ["GET /v1/volumes": [.init("[\(Self.staging)]")]])
+
+    #expect(outcome.status == 1)
+    #expect(outcome.errors.contains("If you mean \"db-staging\", give its whole name or its ID db41e07a"), "\(outcome)")
+    #expect(!agent.asked.contains { $0.contains(Self.stagingID) })
+  }
+
+  @Test(arguments: ["db-staging", "db41e07a", VolumeCommandTests.stagingID])
+  func aHostVolumeIsDeletedByItsNameOrID(_ argument: String) async throws {
+    let answers: [String: [FakeAgent.Answer]] = [
+      "GET /v1/volumes": [.init("[\(Self.staging)]")], "DELETE /v1/volume/host/\(Self.stagingID)": ["{}"],
+    ]
+    let (outcome, _) = try await FakeAgent.run(["volume", "delete", "-type", "host", argument], answers)
+
+    #expect(outcome.status == 0 && outcome.output.contains(Self.stagingID), "\(outcome)")
+  }
+
+  @Test func aNameWinsOverAnIDThatBeginsWithIt() async throws {
+    let id = "11111111-0000-4000-8000-000000000002"
+    let answers: [String: [FakeAgent.Answer]] = [
+      "GET /v1/volumes": [.init(#"[\#(Self.staging), {"ID": "\#(id)", "Name": "db", "Namespace": "default"}]"#)],
+      "DELETE /v1/volume/host/\(id)": ["{}"],
+    ]
+    let (outcome, _) = try await FakeAgent.run(["volume", "delete", "-type", "host", "db"], answers)
+
+    #expect(outcome.status == 0 && outcome.output.contains(id), "\(outcome)")
+  }
 }

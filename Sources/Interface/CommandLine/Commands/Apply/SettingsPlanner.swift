@@ -115,22 +115,32 @@ struct SettingsPlanner {
 
   /// Creating a host volume always makes a new, empty one, so one of that name must be found and kept.
   private func existing(_ volume: DynamicHostVolume) throws -> DynamicHostVolume? {
-    let onOwnNodes: Set<Identifier> = Set(
-      folder.hostVolumes.map(\.value).filter { $0.name == volume.name && $0.namespace == volume.namespace }.map(
-        \.nodeID))
-    let found: DynamicHostVolume? = try invocation.hostVolumes(matching: volume.name, namespace: volume.namespace)
+    let files = folder.hostVolumes.map(\.value).filter { $0.name == volume.name && $0.namespace == volume.namespace }
+    let onOwnNodes = Set(files.map(\.nodeID))
+    let candidates = try invocation.hostVolumes(matching: volume.name, namespace: volume.namespace)
       .sorted { $0.createIndex < $1.createIndex }
-      .first { other in
-        guard volume.id.isNone else { return other.id == volume.id }
-        let isOnItsNode: Bool =
-          volume.nodeID.isNone
-          ? !onOwnNodes.contains(other.firstNodeID.isNone ? other.nodeID : other.firstNodeID)
-          : [other.nodeID, other.firstNodeID].contains(volume.nodeID)
-        return other.name == volume.name && isOnItsNode
-      }
 
-    if found == nil, !volume.id.isNone { throw CommandFailure("there is no host volume \(volume.id): remove id") }
-    return try found.map { try client.get("/v1/volume/host/\($0.id)", namespace: $0.namespace) }
+    let found = candidates.first { other in
+      guard volume.id.isNone else { return other.id == volume.id }
+      let isOnItsNode: Bool =
+        volume.nodeID.isNone
+        ? !onOwnNodes.contains(other.firstNodeID.isNone ? other.nodeID : other.firstNodeID)
+        : [other.nodeID, other.firstNodeID].contains(volume.nodeID)
+      return other.name == volume.name && isOnItsNode
+    }
+    if let found { return try client.get("/v1/volume/host/\(found.id)", namespace: found.namespace) }
+    guard volume.id.isNone else { throw CommandFailure("there is no host volume \(volume.id): remove id") }
+
+    // A volume records only its first node and its present one. The file may name a node that it was on in between.
+    for other in candidates where other.name == volume.name && !other.firstNodeID.isNone {
+      let matchingNodes = [Identifier.none, other.firstNodeID, other.nodeID]
+      if files.contains(where: { $0.id == other.id || matchingNodes.contains($0.nodeID) }) { continue }
+
+      throw CommandFailure(
+        "volume \"\(other.name)\" has moved to node \(other.nodeID), and this file would create an empty one "
+          + "on node \(volume.nodeID): remove node_id, or name the new node")
+    }
+    return nil
   }
 
   private func csiVolume(_ entry: ApplyFolder.Entry<CSIVolume>) throws -> SettingChange? {

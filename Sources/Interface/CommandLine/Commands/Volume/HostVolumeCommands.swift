@@ -11,7 +11,7 @@ extension Invocation {
       throw CommandFailure("\(name): host_path and capacity are for `volume register`; a plugin chooses them")
     }
     if let prefix = parsed.value("id") {
-      let old: DynamicHostVolume = try hostVolume(prefix, namespace: volume.namespace.isEmpty ? nil : volume.namespace)
+      let old = try hostVolume(prefix: prefix, namespace: volume.namespace.isEmpty ? nil : volume.namespace)
       (volume.id, volume.namespace) = (old.id, old.namespace)
     }
     var request: HostVolumeMessage = HostVolumeMessage()
@@ -43,8 +43,8 @@ extension Invocation {
   }
 
   /// `volume delete`.
-  func deleteHostVolume(_ prefix: String) throws {
-    let volume: DynamicHostVolume = try hostVolume(prefix, byName: false)
+  func deleteHostVolume(_ nameOrID: String) throws {
+    let volume: DynamicHostVolume = try hostVolume(nameOrID)
     let _: JSONValue = try client.delete(
       "/v1/volume/host/\(volume.id)", has("force") ? ["force": "true"] : [:], namespace: volume.namespace)
     terminal.print("Successfully deleted volume \"\(volume.id)\"!")
@@ -72,7 +72,7 @@ extension Invocation {
 
   /// `volume status` with an argument.
   func printHostVolume(_ prefix: String) throws {
-    let found: DynamicHostVolume = try hostVolume(prefix)
+    let found: DynamicHostVolume = try hostVolume(prefix: prefix)
     let bytes: [UInt8] = try client.raw("/v1/volume/host/\(found.id)", namespace: found.namespace)
     if try printedRaw(bytes) { return }
     let volume: DynamicHostVolume = try JSON.decode(DynamicHostVolume.self, from: bytes)
@@ -104,17 +104,35 @@ extension Invocation {
     try parsed.value("node").map { try Identifier($0) ?? client.node(prefixOrName: $0).id }
   }
 
-  /// The one volume that a name or the beginning of an id means.
-  func hostVolume(_ prefix: String, namespace: String? = nil, byName: Bool = true, on node: Identifier? = nil) throws
-    -> DynamicHostVolume
-  {
-    let all: [DynamicHostVolume] = try hostVolumes(matching: prefix, namespace: namespace).filter {
-      !prefix.isEmpty && (byName || $0.id.description.hasPrefix(prefix)) && (node == nil || $0.nodeID == node)
+  /// Returns the volume whose data a command is to act on. That takes its whole name, or at least its short id.
+  ///
+  /// A shorter prefix could mean another volume: once `db` is gone, it also begins the name `db-staging` and the id `db41e07a`.
+  func hostVolume(_ nameOrID: String, on node: Identifier? = nil) throws -> DynamicHostVolume {
+    let candidates = try hostVolumes(matching: nameOrID).filter { node == nil || $0.nodeID == node }
+    let volume = try onlyHostVolume(among: candidates, prefix: nameOrID)
+
+    let isID = nameOrID.hasPrefix(volume.id.short) && volume.id.description.hasPrefix(nameOrID)
+    guard volume.name == nameOrID || isID else {
+      throw CommandFailure(
+        "No host volume is named \"\(nameOrID)\". If you mean \"\(volume.name)\", "
+          + "give its whole name or its ID \(volume.id.short)")
     }
-    let found: [DynamicHostVolume] = all.contains { $0.name == prefix } ? all.filter { $0.name == prefix } : all
-    guard let first = found.first else {
+    return volume
+  }
+
+  /// Returns the one volume whose name or id begins with a text.
+  private func hostVolume(prefix: String, namespace: String? = nil) throws -> DynamicHostVolume {
+    try onlyHostVolume(among: try hostVolumes(matching: prefix, namespace: namespace), prefix: prefix)
+  }
+
+  /// A volume with exactly that name wins over the other candidates.
+  private func onlyHostVolume(among candidates: [DynamicHostVolume], prefix: String) throws -> DynamicHostVolume {
+    let named = candidates.filter { $0.name == prefix }
+    let found = named.isEmpty ? candidates : named
+    guard let first = found.first, !prefix.isEmpty else {
       throw CommandFailure("No host volume with the ID or prefix \"\(prefix)\" found")
     }
+
     guard found.count == 1 else {
       let rows: [[String]] = found.map { [$0.id.description, $0.name, $0.namespace, $0.nodeID.short] }
       throw CommandFailure(
