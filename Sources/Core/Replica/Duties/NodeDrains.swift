@@ -101,6 +101,13 @@ struct NodeDrains {
         if end == .notYet { continue }
         return .nodeDrainUpdate(Self.ending(id, isComplete: end == .complete))
       }
+
+      // A disconnected node may never report. Its allocations keep their marks, and so leave if it returns.
+      let isDisconnected = state.node(id)?.value.status == .disconnected
+      if isDisconnected, expired.contains(id), left.allSatisfy({ $0.isTerminal || $0.isForcedToMove }) {
+        return .nodeDrainUpdate(Self.ending(id, isComplete: false))
+      }
+
       let others: [StoredAllocation] = left.filter { !$0.runsCSIPlugin }
       if expired.contains(id) || others.allSatisfy(\.isOfSystemJob) { moving += others.filter(\.canBeMoved).map(\.id) }
       // Work that resumes from a checkpoint loses nothing by leaving at once.

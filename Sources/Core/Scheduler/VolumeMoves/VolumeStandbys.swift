@@ -135,7 +135,7 @@ extension StateReader {
 }
 
 extension StoredAllocation {
-  var isForcedToMove: Bool { desiredTransition.migrate == true && desiredTransition.prepare != true }
+  package var isForcedToMove: Bool { desiredTransition.migrate == true && desiredTransition.prepare != true }
 
   /// A canary is not replaced, but stopped and made up for.
   var isInstance: Bool { !isTerminal && !isStandby && deploymentStatus?.canary != true }
