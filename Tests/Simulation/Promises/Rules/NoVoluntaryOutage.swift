@@ -174,6 +174,7 @@ extension ClusterHistory {
     let orders: [Milliseconds] = auditedStops[old.first.id] ?? []
     let ordered = orders.last { $0 >= stopped - cluster.latency } ?? time
     if drains(of: old, by: ordered).isEmpty { return false }
+    if wasOvertaken(old, orderedToStopAt: ordered) { return false }
 
     let new: AllocationLife? = allocations.last {
       $0 !== old && $0.job.id == old.job.id && $0.first.group == old.first.group && $0.first.index == old.first.index
@@ -194,6 +195,16 @@ extension ClusterHistory {
     guard let new, shape(of: new.job).distinct == .racks else { return true }
     return !excuses(
       .noRoomForOverlap, if: ClusterShape.rack(of: new.first.node) == ClusterShape.rack(of: old.first.node))
+  }
+
+  /// Whether its replacement served at the order, and a later order stopped the replacement sooner. That order is judged on its own.
+  private func wasOvertaken(_ old: AllocationLife, orderedToStopAt ordered: Milliseconds) -> Bool {
+    runs.contains { run in
+      guard let new = allocation(of: run), new !== old, new.job.id == old.job.id, new.first.group == old.first.group,
+        new.first.index == old.first.index, let replacementOrdered = auditedStops[new.first.id]?.first
+      else { return false }
+      return replacementOrdered > ordered && run.served(from: ordered, to: ordered)
+    }
   }
 
   /// A forced stop after `decided` is a failure that the servers could not foresee.

@@ -200,11 +200,21 @@ struct DecisionAudit {
 
       if victims[0].job.value.type == .system {
         count.judgeSystemJob(takenDown: Set(takenDown.keys), fallen: fallen, into: &findings)
-        for victim in victims { takenDown[AuditedInstance(victim)] = victim.program }
+        for victim in victims { takenDown[AuditedInstance(victim)] = Self.provenProgram(of: victim, before) }
       } else {
         count.judgeService(into: &findings)
       }
     }
+  }
+
+  /// An unpromoted canary proves nothing (rule 3), so its node is measured by the program that the other nodes serve with.
+  private static func provenProgram(of victim: StoredAllocation, _ state: StateReader) -> [String: String] {
+    guard victim.deploymentStatus?.canary == true else { return victim.program }
+
+    let regular = state.allocations(ofJob: victim.jobKey).map(\.value).first {
+      $0.groupName == victim.groupName && $0.deploymentStatus?.canary != true && $0.isServing(in: state)
+    }
+    return (regular ?? victim).program
   }
 
   private static func byGroup(_ allocations: [StoredAllocation]) -> [[StoredAllocation]] {

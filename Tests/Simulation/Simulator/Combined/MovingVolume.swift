@@ -88,8 +88,9 @@ extension CombinedWorkload {
       return enter((try? dryRun?.confirm(move)) == nil ? .undoing : .waiting)
 
     case .ask(let nodes, let next):
-      guard let source = worker(move.source), let target = worker(move.target), worker(nodes[0])?.reachesServers == true
-      else { return nil }
+      // No node is asked to undo a move whose source is purged and whose target is lost.
+      let reachesFirst = nodes.prefix(1).allSatisfy { worker($0)?.reachesServers == true }
+      guard let source = worker(move.source), let target = worker(move.target), reachesFirst else { return nil }
 
       // A restored move finds that its nodes have gone on.
       if move.phase.isReversible, !source.hasVolume { return enter(.undoing) }
