@@ -33,25 +33,31 @@ extension SchedulingRun {
     let free: NodeUse.Free = use.free(slot)
     guard growth.cpu <= max(free.cpu, 0), growth.memory <= max(free.memory, 0) else { return false }
 
-    return quota.map { $0.excess(of: $0.amounts(of: group, grants: allocation.grants), replacing: allocation).isEmpty }
-      ?? true
+    return quota?.excess(of: allocation.quotaAmounts(running: group), replacing: allocation).isEmpty ?? true
   }
 
   /// What an allocation gives up is not free for the same plan, like what a stop gives up.
   mutating func takeGrowth(of allocation: StoredAllocation, for group: TaskGroup) {
+    // A quota also counts `memory_max`, which is no part of the demand on the node.
+    if quota != nil {
+      var growth = allocation.quotaAmounts(running: group)
+      growth.add(allocation.quotaAmounts, times: -1)
+      quota?.take(growth)
+    }
+
     let demand: Demand = allocation.demand(running: group)
     guard demand != allocation.demand, let slot = columns.slot(of: allocation.nodeID) else { return }
 
     use.take(demand.exceeding(allocation.demand), holdings: nil, slot: slot, incumbent: nil)
-    guard let amounts = quota?.amounts(of: group, grants: allocation.grants) else { return }
-
-    var growth: QuotaAmounts = amounts
-    growth.add(allocation.quotaAmounts, times: -1)
-    quota?.take(growth)
   }
 }
 
 extension StoredAllocation {
+  /// Returns what it counts for after an update in place, which keeps the oversubscription setting of its placement.
+  fileprivate func quotaAmounts(running group: TaskGroup) -> QuotaAmounts {
+    QuotaAmounts(of: group, grants: grants, oversubscribes: oversubscribesMemory)
+  }
+
   /// Whether one of its tasks gets a lower `memory` or `memory_max` in another version of its group.
   func losesMemory(in new: TaskGroup) -> Bool {
     (group?.tasks ?? []).contains { task in

@@ -181,6 +181,41 @@ import Testing
     #expect(web.live.count { $0.demand.memory == memory } == kept)
   }
 
+  @Test(arguments: [(800, 0), (1_000, 1), (1_200, 2)])
+  func aHigherMemoryMaxIsTakenInPlaceAsFarAsTheQuotaAllows(limit: Int, resized: Int) throws {
+    func job(memoryMax: Int) -> Job {
+      ServingCluster.job("b") { job in
+        job.editTask {
+          $0.resources?.memoryMaxMB = memoryMax
+          $0.resources?.resize = "in_place"
+        }
+      }
+    }
+
+    var web = try ServingCluster(ServingCluster.job("a"))
+    var update = SchedulerConfigurationUpdate()
+    update.configuration = web.cluster.reader.schedulerConfiguration
+    update.configuration.memoryOversubscriptionEnabled = true
+    try web.cluster.apply(.schedulerConfiguration(update))
+    try web.run(job(memoryMax: 300))
+    try web.settle()
+
+    var change = QuotaChange()
+    change.quota.name = "q"
+    change.quota.limits = [QuotaLimit()]
+    change.quota.limits[0].region = "global"
+    change.quota.limits[0].regionLimit.memoryMaxMB = limit
+    try web.cluster.apply(.quotaChange(change))
+    var upsert = NamespaceUpsert()
+    upsert.namespaces = [try #require(web.cluster.reader.namespace("default")).value]
+    upsert.namespaces[0].quota = "q"
+    try web.cluster.apply(.namespaceUpsert(upsert))
+
+    try web.run(job(memoryMax: 600))
+    let usage = web.cluster.reader.usage(of: change.quota, region: "global")
+    #expect(usage.used.map(\.value.regionLimit.memoryMaxMB) == [600 + 300 * resized])
+  }
+
   @Test func aSizeThatTheNodeRefusesIsReplacedWithinTheBudget() throws {
     var web = try ServingCluster(Self.sized(1_000))
     let old = web.live
