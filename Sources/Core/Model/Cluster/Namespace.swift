@@ -175,10 +175,14 @@ public struct NamespaceNodePoolConfiguration: Record {
   /// The pool of jobs that name none.
   public var defaultPool: String { `default`.isEmpty ? "default" : `default` }
 
-  /// Whether a job may name a pool. `all` has the nodes of the denied pools, so it is denied with them.
+  /// Whether a job may name a pool. Both lists must let it.
   public func allows(_ pool: String) -> Bool {
     if pool == defaultPool { return true }
-    if !denied.isEmpty { return pool != "all" && !denied.contains { Glob($0).matches(pool) } }
+
+    // `all` has the nodes of every pool. So it is denied with any of them, and a glob such as "a*" does not allow it.
+    if pool == "all" { return denied.isEmpty && allowed?.contains { $0 == "all" || $0 == "*" } ?? true }
+
+    if denied.contains(where: { Glob($0).matches(pool) }) { return false }
     return allowed?.contains { Glob($0).matches(pool) } ?? true
   }
 }

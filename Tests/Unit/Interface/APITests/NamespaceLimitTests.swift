@@ -59,6 +59,16 @@ import Testing
     }
   }
 
+  @Test(arguments: [
+    (#""Allowed": [], "Denied": ["pay"]"#, ["shop"]), (#""Denied": ["pay"]"#, ["shop", "ads"]),
+    (#""Allowed": ["a*"]"#, ["shop", "ads"]), (#""Allowed": ["all"]"#, ["shop", "all"]),
+    (#""Allowed": ["*"]"#, ["shop", "pay", "ads", "all"]), (#""Allowed": null"#, ["shop", "pay", "ads", "all"]),
+  ])
+  func aPoolMustPassBothLists(lists: String, expected: [String]) throws {
+    let pools = try JSON.decode(NamespaceNodePoolConfiguration.self, from: #"{"Default": "shop", \#(lists)}"#)
+    #expect(["shop", "pay", "ads", "all"].filter { pools.allows($0) } == expected)
+  }
+
   @Test func aJobDoesNotGrowInAPoolThatWasDenied() async throws {
     try await SecuredAPI.with { api in
       let periodic = #""Type": "batch", "Periodic": {"Spec": "@yearly", "SpecType": "cron"}"#
