@@ -104,6 +104,7 @@ enum Runsc {
     let ending: String = status.signal.map { "signal \($0)" } ?? "exit code \(status.exitCode ?? 0)"
     return SystemError(
       "start", "gVisor", Errno(rawValue: 0),
-      advice: "\(messages.last ?? ending). gVisor's own memory and threads count against the task's limits")
+      advice: "\(messages.last ?? ending). If that names no cause, raise the task's memory or pids_limit: "
+        + "gVisor's own memory and threads count against them")
   }
 }
