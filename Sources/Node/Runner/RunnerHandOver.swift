@@ -174,7 +174,7 @@ extension AllocationRunner {
         try await BlockingPool.node.run { () throws(SystemError) in try directory.setPreparedFilesAside(tasks: tasks) }
       }
 
-      let limit: Int64 = directory.geometry == nil ? .max : Int64(clamping: diskLimit)
+      let limit: Int64 = directory.geometry.map { Int64(clamping: $0.mostCopiedBytes) } ?? .max
       let bytes: Int64 = try await context.transfer.fetch(
         order.source, for: id, into: directory, tasks: tasks, limit: limit)
       log.info("copied the instance's disk", ["source": order.source.description, "bytes": String(bytes)])

@@ -250,6 +250,46 @@ import Testing
     }
   }
 
+  /// A task that writes until ENOSPC stores up to 128 KiB more than the size.
+  @Test(arguments: [(128, "running"), (2560, "failed")])
+  func aFullEnforcedDiskMigratesButALargerOneDoesNot(extraKiB: Int, status: String) async throws {
+    try await Scratch.with { scratch in
+      let server = try Agent(scratch, .server, label: "server")
+      try await server.start()
+      let clients = try ["first", "second"].map {
+        try Agent(
+          scratch, .client(server: server.rpcPort), label: $0, clientSettings: "enforce_ephemeral_disk = true",
+          ownCgroup: true)
+      }
+      try await clients[0].start()
+      try await server.submit(
+        "keeps",
+        shellJob(
+          "keeps", script: "exec sleep 86400", group: "ephemeral_disk {\nmigrate = true\nsize = 20\n}",
+          task: "logs {\nmax_files = 1\nmax_file_size = 1\n}"))
+      let old = try await server.allocation(of: "keeps", being: "running")
+      let data = [UInt8](repeating: 1, count: 20 << 20 + extraKiB << 10)
+      try Files.replace("\(clients[0].dataFolder)/alloc/\(old.id)/alloc/data/full", with: data)
+
+      try await clients[1].start()
+      try await until("two nodes are ready") {
+        (try await server.get("/v1/nodes").arrayValue ?? []).filter { $0["Status"] == "ready" }.count == 2
+      }
+      let node = try #require(old.json["NodeID"]?.stringValue)
+      try await server.succeeds("node", "drain", "-enable", "-yes", "-detach", "-deadline", "1m", node)
+      let new = try await server.allocation(of: "keeps", "the copy has ended") {
+        $0.id != old.id && ["running", "failed"].contains($0.status)
+      }
+
+      try #require(new.status == status, "\(new.task.messages)")
+      if status == "running" {
+        #expect(
+          try FileStatus.of("\(clients[1].dataFolder)/alloc/\(new.id)/alloc/data/full").size == UInt64(data.count))
+      }
+      try await server.stop("keeps")
+    }
+  }
+
   @Test func aLostNodesDataStaysAwayAndTheTaskSaysSo() async throws {
     try await Scratch.with { scratch in
       let server = try Agent(

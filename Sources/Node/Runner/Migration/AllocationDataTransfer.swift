@@ -32,8 +32,13 @@ struct AllocationDataTransfer: Sendable {
       defer { stream.cancel() }
 
       try directory.ensure()
+      try directory.disk.openReserve()
       let tree: FileTree = try .init(allocation: directory.path, tasks: tasks)
-      return try await TreeReceiver.receive(tree, over: stream, limit: limit).storedBytes
+      let bytes = try await TreeReceiver.receive(tree, over: stream, limit: limit).storedBytes
+
+      // This closes the reserve.
+      try directory.ensure()
+      return bytes
     }
   }
 }

@@ -86,6 +86,14 @@ extension AllocationDirectory {
   }
 }
 
+extension DiskGeometry {
+  /// The most data that a copy from another node may bring.
+  ///
+  /// A full disk holds more than its limit: tasks can fill the slack, and the node writes templates into root's part. Such data
+  /// must fit a disk of the same size. The other half of root's part stays free for the new allocation's set-up and logs.
+  package var mostCopiedBytes: UInt64 { limitBytes + Self.rootBytes / 2 }
+}
+
 extension AllocationPlan {
   /// The group's `ephemeral_disk`.
   package var diskLimitMB: Int { group.ephemeralDisk?.sizeMB ?? JobLimits.defaultEphemeralDiskMB }

@@ -106,7 +106,7 @@ package struct SizedDisk: Sendable {
   package func restore() throws(SystemError) { try current.restore() }
   func keepLogs(in directory: borrowing FileDescriptor) throws(SystemError) { try current.keepLogs(in: directory) }
   package func exempt(bytes: UInt64) throws(SystemError) { try current.exempt(bytes: bytes) }
-  func openReserve() throws(SystemError) { try current.openReserve() }
+  package func openReserve() throws(SystemError) { try current.openReserve() }
   func enlarge(to geometry: DiskGeometry) throws(SystemError) -> Bool { try current.enlarge(to: geometry) }
   func setLimit(_ geometry: DiskGeometry) throws(SystemError) { try current.setLimit(geometry) }
   func unmount() throws(SystemError) { try current.unmount() }
