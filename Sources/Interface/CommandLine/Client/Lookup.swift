@@ -14,18 +14,21 @@ extension APIClient {
     return try get("/v1/allocation/\(id)")
   }
 
-  /// The node whose id begins with `prefix`, or whose name it is.
+  /// The node that has this name, or else the node whose id begins with it.
   func node(prefixOrName: String) throws -> Node {
-    if let prefix = try? idPrefix(prefixOrName, "node") {
-      let found: [NodeListStub] = try get("/v1/nodes", ["prefix": prefix])
-      if !found.isEmpty {
-        let id = try only(found.map(\.id), prefixOrName, "node") { id in found.first { $0.id == id }?.name ?? "" }
-        return try get("/v1/node/\(id)")
-      }
+    // Text that cannot begin an id may still be a name.
+    let prefix = try? idPrefix(prefixOrName, "node")
+    var found: [NodeListStub] = try prefix.map { try get("/v1/nodes", ["prefix": $0]) } ?? []
+
+    // A name such as "db" or "a1" may begin the id of another node. A whole short id does not match by chance, and needs
+    // no list of all nodes.
+    if !found.contains(where: { prefix?.hasPrefix($0.id.short) == true }) {
+      let all: [NodeListStub] = try get("/v1/nodes")
+      let named = all.filter { $0.name == prefixOrName }
+      if !named.isEmpty { found = named }
     }
-    let all: [NodeListStub] = try get("/v1/nodes")
-    let named = all.filter { $0.name == prefixOrName }
-    let id = try only(named.map(\.id), prefixOrName, "node") { _ in prefixOrName }
+
+    let id = try only(found.map(\.id), prefixOrName, "node") { id in found.first { $0.id == id }?.name ?? "" }
     return try get("/v1/node/\(id)")
   }
 

@@ -56,6 +56,36 @@ import Testing
     #expect(old.status == 1 && askedOfOld == ["GET /drain/preview"])
   }
 
+  private static let other: String = "77777777-2222-4222-8222-000000000002"
+
+  /// Runs `node eligibility` where the name of one node, "09", begins the id of another.
+  private func disable(_ arguments: [String]) async throws -> (outcome: FakeAgent.Outcome, changes: [String]) {
+    let byID = #"{"ID": "\#(Canned.node)", "Name": "client1"}"#
+    let byName = #"{"ID": "\#(Self.other)", "Name": "09"}"#
+    let (outcome, agent) = try await FakeAgent.run(
+      ["node", "eligibility", "-disable"] + arguments,
+      [
+        "GET /v1/nodes": [.init("[\(byID)]"), .init("[\(byID), \(byName)]")],
+        "GET /v1/node/\(Canned.node)": [.init(byID)], "PUT /v1/node/\(Canned.node)/eligibility": ["{}"],
+        "GET /v1/node/\(Self.other)": [.init(byName)], "PUT /v1/node/\(Self.other)/eligibility": ["{}"],
+      ])
+    return (outcome, agent.asked.filter { $0.hasPrefix("PUT") })
+  }
+
+  @Test func aNameComesBeforeTheIDThatItBegins() async throws {
+    for (argument, node) in [("09", Self.other), ("095", Canned.node), (Canned.node, Canned.node)] {
+      let (outcome, changes) = try await disable([argument])
+      #expect(outcome.status == 0)
+      #expect(changes == ["PUT /v1/node/\(node)/eligibility"])
+    }
+  }
+
+  @Test func eligibilityDoesNotIgnoreASecondNode() async throws {
+    let (outcome, changes) = try await disable([Canned.node, Self.other])
+    #expect(outcome.status == 1 && outcome.errors.contains("not 2"))
+    #expect(changes.isEmpty)
+  }
+
   /// The lists of older servers have no `SeraiVersion`.
   @Test(arguments: [#""SeraiVersion": "0.2.0""#, #""Drain": false"#])
   func nodesShowTheirOwnVersion(member: String) async throws {

@@ -77,6 +77,7 @@ let nodeEligibility = Command(
     .bool("yes", "Accepted for compatibility: the command never prompts."),
   ], completes: .nodes
 ) { invocation in
+  try invocation.expectArguments(0...1)
   let client = invocation.client
   guard invocation.has("enable") != invocation.has("disable") else {
     throw UsageError("give one of -enable and -disable")
