@@ -53,6 +53,7 @@ let jobRestart = Command(
     terminal.print("No allocations to restart")
     return 0
   }
+  try requireKnownNames(in: JobIdentity(identity.namespace, identity.id), running: running, invocation)
   if invocation.has("reschedule"), running[0].jobType == JobType.sysbatch.rawValue {
     throw CommandFailure("Allocations of a sysbatch job are not replaced when they are stopped: leave -reschedule out")
   }
@@ -85,6 +86,22 @@ private func requireNothingWanted(of job: JobIdentity, _ invocation: Invocation)
 
   let cause = group.reason.isEmpty ? "no running allocation has such a task" : group.reason
   throw CommandFailure("No allocations to restart: \(cause)")
+}
+
+/// Refuses a mistyped `-group` or `-task`, which would be passed over beside a right one.
+private func requireKnownNames(in identity: JobIdentity, running: [AllocationListStub], _ invocation: Invocation) throws
+{
+  let idleGroups = Set(invocation.parsed.all("group")).subtracting(running.map(\.taskGroup))
+  let idleTasks = Set(invocation.parsed.all("task")).subtracting(running.flatMap(\.taskStates.keys))
+  if idleGroups.isEmpty, idleTasks.isEmpty { return }
+
+  let job: Job = try invocation.client.get("/v1/job/\(identity.id.pathEncoded)", namespace: identity.namespace)
+  if let unknown = idleGroups.subtracting(job.taskGroups.map(\.name)).min() {
+    throw CommandFailure("Job \"\(job.id)\" has no group \"\(unknown)\"")
+  }
+  if let unknown = idleTasks.subtracting(job.taskGroups.flatMap(\.tasks).map(\.name)).min() {
+    throw CommandFailure("Job \"\(job.id)\" has no task \"\(unknown)\"")
+  }
 }
 
 /// What happens between two batches.
