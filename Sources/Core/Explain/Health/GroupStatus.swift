@@ -286,6 +286,11 @@ final class GroupStatus {
   }
 
   private func explainMissing(_ missing: Int, among all: [Shared<StoredAllocation>], queued: Int) {
+    // A new version usually replaces what has failed before it. A deployment that is paused or awaits a promotion leaves that
+    // to the reschedule policy, possibly for days, and must not hide the failure meanwhile.
+    let isLeftToPolicy = deployment?.isActive == true && waits.contains { [.delay, .notRescheduled].contains($0.code) }
+    let countsEarlierVersions = deployment?.status == .failed || isLeftToPolicy
+
     // What was replaced, or stopped, is history.
     let ended: StoredAllocation? = all.lazy.map(\.value).filter { [self] allocation in
       // A drain's deadline ends batch work for good.
@@ -295,7 +300,7 @@ final class GroupStatus {
       return allocation.isClientTerminal && allocation.nextAllocation.isNone && !isCanary(allocation)
         && (isGivenUp || !allocation.isServerTerminal) && !(isBatch && allocation.hasSucceeded)
         && !(allocation.isSuspended && allocation.mayResume)
-        && (allocation.job.value.version == version || deployment?.status == .failed)
+        && (allocation.job.value.version == version || countsEarlierVersions)
     }.max { ($0.modifyIndex, $0.id) < ($1.modifyIndex, $1.id) }
     let hasFailed: Bool = ended.map { $0.clientStatus != .lost } ?? false
 

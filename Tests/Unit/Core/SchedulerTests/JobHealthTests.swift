@@ -209,6 +209,24 @@ import Testing
     #expect(brief == "degraded 2/2/2" && health.reason.contains("the deployment of version 1 failed"))
   }
 
+  @Test mutating func aWaitForPromotionHidesNoCrashOfTheEarlierVersion() throws {
+    try deploy(job(canary: 1))
+    let old = cluster.running("a")
+    try cluster.run(job(canary: 1).destructivelyChanged())
+    try report(cluster.running("a").filter { $0.deploymentStatus?.canary == true }[...], healthy: true)
+    #expect(brief == "deploying 2/2/2")
+
+    try report(old.prefix(1), .failed)
+    try cluster.evaluate("a")
+    #expect(brief == "degraded 1/1/2" && health.allocID == old.first?.id)
+    #expect(health.reason.contains(crash))
+    #expect(health.reason.ranges(of: "deployment promote").count == 1)
+
+    try report(old.suffix(1), .failed)
+    try cluster.evaluate("a")
+    #expect(brief == "failing 0/0/2")
+  }
+
   @Test mutating func aCanaryThatHasCrashedIsNamed() throws {
     try deploy(job(canary: 1))
     try cluster.run(job(canary: 1).destructivelyChanged())
