@@ -79,7 +79,7 @@ function deleteAction({ Name }: Namespace): JSX.Element {
     navigate(base);
   }
   const refusal = denied("management") ?? (Name === "default" ? "The default namespace cannot be deleted." : undefined);
-  return <Action label="Delete" tone="danger" denied={refusal} question={`Delete namespace ${Name}? It must have no running jobs, variables or volumes.`} run={remove} done="Deleted." />;
+  return <Action label="Delete" tone="danger" denied={refusal} question={`Delete namespace ${Name}? It must have no running jobs, variables or volumes. Its dead jobs are purged with their logs and run records.`} run={remove} done="Deleted." />;
 }
 
 export function namespacesPage([name, ...rest]: string[]): JSX.Element {
