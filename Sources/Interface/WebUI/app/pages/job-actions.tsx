@@ -14,6 +14,13 @@ export function isTemplate(job: Job): boolean {
   return job.Periodic !== null || (job.ParameterizedJob !== null && !job.Dispatched);
 }
 
+/** Sends a change of a job. The servers' warnings are shown with the result, because they may say that it does harm. */
+async function change(route: string, body: unknown, done: string): Promise<void> {
+  const { Warnings } = await call<{ Warnings?: string }>("POST", route, body);
+  if (Warnings) announce(`${done} Warning: ${Warnings}`, "warning");
+  else announce(done);
+}
+
 async function start(job: Job): Promise<void> {
   const source = jobRoute(job, "/submission", { version: job.Version });
   const submission = await call<Submission>("GET", source).catch(() => undefined);
@@ -81,8 +88,7 @@ export function scaleAction(job: Job, group: TaskGroup): Content {
       denied={denied(["scale-job", "submit-job"], job.Namespace)}
       question={`How many allocations should group ${group.Name} have? Those that go give up their sticky disks.`}
       fields={[{ label: "Count", kind: "number", value: String(group.Count), required: true, hint }]}
-      run={({ Count }) => call("POST", jobRoute(job, "/scale"), { Count: Number(Count), Target: { Group: group.Name }, Message: "Scaled in the web UI" })}
-      done="Scaled."
+      run={({ Count }) => change(jobRoute(job, "/scale"), { Count: Number(Count), Target: { Group: group.Name }, Message: "Scaled in the web UI" }, "Scaled.")}
     />
   );
 }
@@ -93,8 +99,7 @@ export function revertAction(job: Job, version: number): JSX.Element {
       label={`Revert to version ${version}`}
       denied={denied(["submit-job", "revert-job"], job.Namespace)}
       question={`Run version ${version} of ${job.ID} again, as a new version?`}
-      run={() => call("POST", jobRoute(job, "/revert"), { JobID: job.ID, JobVersion: version, EnforcePriorVersion: job.Version })}
-      done="Reverted."
+      run={() => change(jobRoute(job, "/revert"), { JobID: job.ID, JobVersion: version, EnforcePriorVersion: job.Version }, "Reverted.")}
     />
   );
 }
