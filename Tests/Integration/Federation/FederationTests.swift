@@ -14,6 +14,7 @@ import Testing
       try await regions.checkValidation()
       try await regions.checkRollout()
       try await regions.checkCut(untilGossipNotices: false)
+      try await regions.checkRestore()
     }
   }
 
@@ -212,6 +213,26 @@ extension TwoRegions {
       let peers = try await region.admin.get("/v1/operator/raft/configuration")["Servers"]?.arrayValue
       #expect(peers?.count == region.hosts.count)
     }
+  }
+
+  /// A restore of west brings back a deleted global token, and drops a new one. Replication undoes both at once.
+  fileprivate func checkRestore() async throws {
+    let revoked = try await token(east.admin, "-global", "-policy", "reader")
+    let own = try await Operator(agent: east.admin.agent, token: revoked).get("/v1/acl/token/self")
+    let snapshot = "\(scratch.folder)/west.snap"
+    try await until("west has the token") { try await knows(west, token: revoked) }
+    try await west.admin.succeeds("operator", "snapshot", "save", snapshot)
+
+    try await east.admin.succeeds("acl", "token", "delete", try #require(own["AccessorID"]?.stringValue))
+    let added = try await token(east.admin, "-global", "-policy", "reader")
+    try await until("west has the new token") { try await knows(west, token: added) }
+    try await west.admin.succeeds("operator", "snapshot", "restore", snapshot)
+
+    // East holds a request for 10 s. The one from before the restore and the one after it would take 20 s together.
+    try await until("west has copied east again", within: 10, orSay: { west.group.logs }) {
+      try await knows(west, token: added)
+    }
+    #expect(try await !knows(west, token: revoked))
   }
 
   /// Replication, forwarding and a rollout go on under the next leaders.
