@@ -178,6 +178,39 @@ public final class Membership: Sendable {
     return report
   }
 
+  /// Returns why a change of the key rings would split the pool, or nil if it is safe.
+  ///
+  /// Each server changes its ring on its own. One that misses the change, or refuses it, would then no longer share a key with
+  /// the others, and no later change would reach it.
+  public func obstacle(to operation: KeyRingOperation) async -> String? {
+    switch operation {
+    case .install, .list: return nil
+    case .use, .remove: break
+    }
+
+    let failed = members.filter { $0.status == .failed }.map(\.name).sorted()
+    guard failed.isEmpty else {
+      return
+        "failed servers would miss the change and be locked out (\(failed.joined(separator: ", "))): bring them back, "
+        + "or run `serai server force-leave` for those that are gone"
+    }
+
+    let rings = await keyRing(.list)
+    if let silent = rings.errors.min(by: { $0.key < $1.key }) {
+      return "server \(silent.key) would miss the change (\(silent.value)): try again when it answers"
+    }
+
+    switch operation {
+    case .use(let key) where rings.keys[key, default: 0] < rings.members:
+      return "the key is not installed on all servers, only on \(rings.keys[key, default: 0]) of \(rings.members): "
+        + "run `serai operator gossip keyring install` first"
+    case .remove(let key) where rings.primaryKeys[key] != nil:
+      return "the key is the primary one on \(rings.primaryKeys[key, default: 0]) of \(rings.members) servers: "
+        + "run `serai operator gossip keyring use` with another key first"
+    default: return nil
+    }
+  }
+
   /// Says goodbye to the pool.
   public func leave() async {
     hasLeft.store(true, ordering: .sequentiallyConsistent)

@@ -66,6 +66,9 @@ private func keyRing(
   guard membership.isEncrypted else {
     throw APIError.badRequest("gossip is not encrypted: give every server the same `encrypt` key and restart them")
   }
+  // The status is the one with which single servers' refusals are reported.
+  if let obstacle = await membership.obstacle(to: operation) { throw APIError(.internalServerError, obstacle) }
+
   let report = await membership.keyRing(operation)
   guard report.errors.isEmpty else {
     let errors = report.errors.sorted { $0.key < $1.key }.map { "\($0.key): \($0.value)" }.joined(separator: "; ")

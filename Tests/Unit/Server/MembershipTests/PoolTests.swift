@@ -216,6 +216,41 @@ final class Pool {
     }
   }
 
+  @Test func aKeyIsUsedOrRemovedOnlyIfNoServerIsLeftBehind() async throws {
+    try await Pool.with { pool in
+      let (one, two) = (try pool.start(1), try pool.start(2))
+      let old = [UInt8](repeating: 5, count: 32)
+      let new = [UInt8](repeating: 9, count: 32)
+
+      // Only the first server gets the new key.
+      _ = await one.keyRing(.install(new))
+      _ = await two.join(["127.0.0.1:\(one.port)"])
+      try await until("the second server lacks the key") {
+        await one.obstacle(to: .use(new))?.contains("only on 1 of 2") == true
+      }
+
+      try await until("the key can be used once both have it") {
+        _ = await one.keyRing(.install(new))
+        return await one.obstacle(to: .use(new)) == nil
+      }
+      try await until("the primary key cannot be removed") {
+        await one.obstacle(to: .remove(old))?.contains("primary one on 2 of 2") == true
+      }
+
+      await two.stop()
+      for operation in [KeyRingOperation.use(new), .remove(new)] {
+        try await until("the failed server is named") {
+          await one.obstacle(to: operation)?.contains("locked out (s2.global)") == true
+        }
+      }
+      #expect(await one.obstacle(to: .install(new)) == nil)
+
+      #expect(one.forceLeave("s2.global", prune: false))
+      try await until("a server that has left is no obstacle") { await one.obstacle(to: .use(new)) == nil }
+      #expect(await one.obstacle(to: .remove(new)) == nil)
+    }
+  }
+
   @Test func aPoolThatWasOutOfReachAtTheJoinIsFoundLater() async throws {
     try await Pool.with { pool in
       let (one, two, away) = (try pool.start(1), try pool.start(2), try pool.start(3))
