@@ -36,7 +36,7 @@ package struct AllocationMachine: Sendable {
     case deviceFailed(task: String, problem: String, cause: String = "", severity: String = "")
     /// Stop the tasks until the next boot.
     case hostShutdown
-    /// Restart running tasks; all that ended as well with `all`.
+    /// Restart running tasks. With `all`, those that ended as well; several then begin in the order of their first start.
     case restart(tasks: [String], all: Bool, reason: String)
     case signal(tasks: [String], String, reason: String)
     /// The whole allocation cannot run; its tasks fail with this reason.
@@ -144,8 +144,12 @@ package struct AllocationMachine: Sendable {
         for effect in members[name]?.machine.beginHostShutdown(now) ?? [] { effects.append(.task(name, effect)) }
       }
     case .restart(let tasks, let all, let reason):
+      // A task that was ended for good does not come back, so the later stages would wait for it for ever.
+      let isInOrder: Bool = all && tasks.count > 1 && !members.values.contains(where: \.machine.killAsked)
+
       for name in tasks {
         guard let machine = members[name]?.machine, all || !machine.isDead, !stopAsked, !ranOutOfTime else { continue }
+        if isInOrder, machine.takesRestart { members[name]?.machine.restartsInOrder = true }
         tell(name, .restart(reason: reason), now, random, &effects)
       }
     case .signal(let tasks, let signal, let reason):
@@ -279,6 +283,10 @@ package struct AllocationMachine: Sendable {
 
   private mutating func beginWhatMayBegin(_ now: Moment, _ random: UInt64, _ effects: inout [Effect]) {
     guard isReady || stopAsked, !isStandby, !isHostStopping else { return }
+
+    // A prestart task expects the main tasks to be down, and a poststart task must not take the old process for the new one.
+    if members.values.contains(where: { $0.machine.restartsInOrder && $0.machine.mayHaveProcess }) { return }
+
     for name in order {
       guard let member = members[name], member.machine.phase == .waiting, mayBegin(member.stage) else { continue }
       tell(name, .mayStart, now, random, &effects)

@@ -102,6 +102,8 @@ package struct TaskMachine: Sendable {
   var groupHasWaited = false
   /// After the next exit the task starts again at once.
   var restartAsked = false
+  /// Its next start waits for its place in the order of the tasks. It is not stored: under the next agent it starts at once.
+  var restartsInOrder: Bool = false
   /// It is being stopped because of a check of its service.
   var isUnhealthy = false
   /// When the wait for the next start began, on the steady clock, and how long it is.
@@ -153,6 +155,9 @@ package struct TaskMachine: Sendable {
     case .preparing, .prepared, .waiting, .settingUp, .backingOff, .paused, .dead: false
     }
   }
+
+  /// Whether `Input.restart` leads to a new start. In the other phases the task is on its way to one, or must not run.
+  var takesRestart: Bool { [.starting, .running, .backingOff, .dead].contains(phase) }
 
   /// Whether it ran to its own end with status 0.
   package var hasSucceeded: Bool { isDead && !hasFailed && !wasCutShort }
@@ -260,6 +265,11 @@ package struct TaskMachine: Sendable {
   private mutating func beginSetUp(_ now: Moment) -> [Effect] {
     isPausing = false
     if killAsked { return die(failed: killFails, now) }
+    if restartsInOrder {
+      restartsInOrder = false
+      phase = .waiting
+      return []
+    }
     if schedule.isPaused {
       if phase == .waiting {
         emit(.settingUp(at: now.wall))

@@ -561,6 +561,46 @@ private struct Rig {
     #expect(rig.machine.members["t"]?.machine.state.startedAt == rig.now.wall, "the latest start is told")
   }
 
+  @Test func aRestartOfAllTasksKeepsTheirOrder() {
+    var rig = Rig()
+    rig.add("migrate", .prestart)
+    rig.add("web")
+    rig.add("seed", .poststart, batch: true)
+    rig.add("clean", .poststop)
+    rig.handle(.begin)
+    for name in ["migrate", "web", "seed"] {
+      rig.run(name)
+      if name != "web" { rig.exit(name, 0) }
+    }
+
+    rig.handle(.restart(tasks: rig.machine.order, all: true, reason: "asked"))
+    #expect(rig.machine.order.map(rig.phase) == [.waiting, .killing, .waiting, .waiting])
+
+    rig.exit("web", 0)
+    #expect(rig.machine.order.map(rig.phase) == [.settingUp, .waiting, .waiting, .waiting])
+    #expect(rig.machine.status.status == .running)
+
+    rig.run("migrate")
+    rig.exit("migrate", 0)
+    #expect(rig.machine.order.map(rig.phase) == [.dead, .settingUp, .waiting, .waiting])
+
+    rig.run("web")
+    #expect(rig.machine.order.map(rig.phase) == [.dead, .running, .settingUp, .waiting])
+  }
+
+  @Test func aRestartOfAllTasksEndsTheDelayAfterACrash() {
+    var rig = Rig()
+    rig.add("web")
+    rig.add("clean", .poststop)
+    rig.handle(.begin)
+    rig.run("web")
+    rig.exit("web", 1)
+    #expect(rig.phase("web") == .backingOff)
+
+    rig.handle(.restart(tasks: rig.machine.order, all: true, reason: "asked"))
+    #expect(rig.machine.order.map(rig.phase) == [.settingUp, .waiting])
+  }
+
   /// A service of the group outlives the restarts of its tasks; one of a task does not.
   @Test func theGroupsServicesStayWhileTasksStartAgain() {
     var rig = Rig()
