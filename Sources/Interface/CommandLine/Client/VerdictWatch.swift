@@ -30,6 +30,12 @@ extension APIClient {
   func health(of job: JobIdentity) throws -> JobHealth? {
     try optional("/v1/job/\(job.id.pathEncoded)/health", namespace: job.namespace)
   }
+
+  /// Explains that an allocation on a disconnected node has no replacement. The job's health names the way out.
+  func whyNotReplaced(_ allocation: Allocation) throws -> String {
+    let reason = try health(of: JobIdentity(allocation.namespace, allocation.jobID))?.reason ?? ""
+    return "it is not replaced: " + (reason.isEmpty ? "its node is disconnected" : reason)
+  }
 }
 
 /// Waits for the servers' verdict on a job, or on one of its allocations.

@@ -490,7 +490,17 @@ let allocStop = Command(
     invocation.terminal.print("\(response.evalID)")
     return 0
   }
-  return try Monitor(invocation, isRepair: true).evaluation(response.evalID)
+
+  let status = try Monitor(invocation, isRepair: true).evaluation(response.evalID)
+  guard status == JobExitStatus.succeeded, allocation.clientStatus == .unknown else { return status }
+
+  // With `disconnect { replace = false }` the evaluation succeeds, and changes nothing.
+  let now: Allocation = try invocation.client.get("/v1/allocation/\(allocation.id)", namespace: allocation.namespace)
+  guard now.clientStatus == .unknown, now.desiredStatus == .run, now.nextAllocation.isNone else { return status }
+
+  let reason = try invocation.client.whyNotReplaced(now)
+  invocation.terminal.printError("Allocation \"\(invocation.shown(now.id))\": \(reason)")
+  return JobExitStatus.blocked
 }
 
 let allocRestart = Command(

@@ -53,6 +53,13 @@ let jobRestart = Command(
     terminal.print("No allocations to restart")
     return 0
   }
+  for name in groups where !running.contains(where: { $0.taskGroup == name }) {
+    terminal.printError("Warning: group \"\(name)\" has no running allocation to restart")
+  }
+  for name in tasks where !running.contains(where: { $0.taskStates[name] != nil }) {
+    terminal.printError("Warning: no running allocation has a task \"\(name)\" to restart")
+  }
+
   if invocation.has("reschedule"), running[0].jobType == JobType.sysbatch.rawValue {
     throw CommandFailure("Allocations of a sysbatch job are not replaced when they are stopped: leave -reschedule out")
   }
@@ -103,6 +110,30 @@ private enum BatchWait {
   }
 }
 
+/// What was done about one allocation, and so what shows that it is over.
+private enum RestartAction {
+  case rescheduled(evaluation: Identifier)
+  /// With the states that the restarted tasks had just before.
+  case restartedInPlace([String: TaskState])
+}
+
+extension TaskState {
+  /// Whether the task's node has reported a restart. Until then the servers still judge the process that is being stopped.
+  /// - Parameter before: the task's state just before the restart was asked for.
+  func showsRestart(since before: TaskState) -> Bool {
+    guard before.state == .running else {
+      // A restart ends the delay after a crash, which counts no further restart. Other tasks may never start, like a poststop task.
+      let last = before.events.last
+      return last?.type != .restarting || events.last?.time != last?.time
+    }
+    if state == .dead || isPaused { return true }
+    guard restarts > before.restarts else { return false }
+
+    // A task that cannot start any more is never seen running, but its restarts go on.
+    return state == .running || restarts - before.restarts > 1
+  }
+}
+
 /// One batch after the other.
 private struct RestartRun {
   /// The default `healthy_deadline`.
@@ -145,18 +176,18 @@ private struct RestartRun {
         heading("Restarting \(ordinal(number + 1)) batch of \(batch.count) allocations")
       }
       // All of a batch go at once; the next batch waits until they are available again.
-      var evaluations: [Identifier: Identifier] = [:]
+      var actions: [Identifier: RestartAction] = [:]
       for allocation in batch {
         do {
-          evaluations[allocation.id] = try restart(allocation, batchSize: size)
+          actions[allocation.id] = try restart(allocation, batchSize: size)
         } catch {
           guard goesOn(after: error, allocation) else { return 1 }
         }
       }
       for allocation in batch {
-        guard let evaluation = evaluations[allocation.id] else { continue }
+        guard let action = actions[allocation.id] else { continue }
         do {
-          let current = try waitUntilItRuns(allocation, evaluation)
+          let current = try waitUntilItRuns(allocation, after: action)
           if !invocation.has("force") { try waitUntilAvailable(current) }
           restarted.append((allocation, current))
         } catch {
@@ -249,8 +280,7 @@ private struct RestartRun {
     return invocation.terminal.isInteractive && confirm("    Go on with the rest? [y/N] ", invocation.terminal)
   }
 
-  /// - Returns: the evaluation that is to replace it; none for one that is restarted in its place.
-  private func restart(_ allocation: AllocationListStub, batchSize: Int) throws -> Identifier {
+  private func restart(_ allocation: AllocationListStub, batchSize: Int) throws -> RestartAction {
     let client = invocation.client
     let what = "allocation \"\(invocation.shown(allocation.id))\" for group \"\(allocation.taskGroup)\""
     if invocation.has("reschedule") {
@@ -261,8 +291,16 @@ private struct RestartRun {
 
       let response: AllocStopResponse = try client.put(
         "/v1/allocation/\(allocation.id)/stop", query, body: JSONObject(), namespace: allocation.namespace)
-      return response.evalID
+      return .rescheduled(evaluation: response.evalID)
     }
+
+    // The list is as old as the command. Tasks may have restarted since, and a drain or an update may have replaced them.
+    let current: Allocation = try client.get("/v1/allocation/\(allocation.id)", namespace: allocation.namespace)
+    if current.desiredStatus != .run, !current.nextAllocation.isNone {
+      line("Skipping \(what), which has been replaced meanwhile")
+      return .restartedInPlace([:])
+    }
+
     let path = "/v1/client/allocation/\(allocation.id)/restart"
     let chosen: [String?] = tasks.isEmpty ? [nil] : tasks.filter { allocation.taskStates[$0] != nil }
     for task in chosen {
@@ -273,7 +311,7 @@ private struct RestartRun {
       line("Restarting \(which) in \(what)")
       try client.send(path, body: body, namespace: allocation.namespace)
     }
-    return .none
+    return .restartedInPlace(current.taskStates.filter { tasks.isEmpty || tasks.contains($0.key) })
   }
 
   private func waitUntilAvailable(_ allocation: Identifier) throws {
@@ -284,16 +322,19 @@ private struct RestartRun {
   }
 
   /// - Returns: the allocation that the instance has now.
-  private func waitUntilItRuns(_ allocation: AllocationListStub, _ evaluation: Identifier) throws -> Identifier {
-    if !evaluation.isNone {
+  private func waitUntilItRuns(_ allocation: AllocationListStub, after action: RestartAction) throws -> Identifier {
+    switch action {
+    case .rescheduled(let evaluation):
       let next = try waitForReplacement(of: allocation, evaluation, invocation)
       line("Allocation \"\(invocation.shown(next))\" takes its place")
       return next
+    case .restartedInPlace(let before):
+      if !before.isEmpty { try waitForRestart(of: allocation, since: before) }
+      return allocation.id
     }
-    let before = allocation.taskStates
-    let names = before.keys.filter { name in
-      tasks.isEmpty ? invocation.has("all-tasks") || before[name]?.state == .running : tasks.contains(name)
-    }
+  }
+
+  private func waitForRestart(of allocation: AllocationListStub, since before: [String: TaskState]) throws {
     try invocation.client.watch("/v1/allocation/\(allocation.id)", namespace: allocation.namespace) {
       (now: Allocation) -> Void? in
       if [.failed, .lost, .unknown].contains(now.clientStatus) {
@@ -301,16 +342,10 @@ private struct RestartRun {
         try waitUntilAvailable(allocation.id)
         throw CommandFailure("it is \(now.clientStatus.rawValue) after its restart")
       }
-      let isBack = names.allSatisfy { name in
-        let earlier = before[name]?.restarts ?? 0
-        guard let task = now.taskStates[name], task.restarts > earlier else { return false }
 
-        // A task that cannot start any more is never seen running, but its restarts go on.
-        return task.state != .pending || task.restarts - earlier > 1
-      }
+      let isBack = before.allSatisfy { name, earlier in now.taskStates[name]?.showsRestart(since: earlier) == true }
       return isBack || now.isTerminal ? () : nil
     }
-    return allocation.id
   }
 }
 
@@ -377,9 +412,10 @@ private func waitForReplacement(
   let client = invocation.client
   try requirePlace(for: allocation, evaluation, client)
   try waitForPreparation(of: allocation, invocation)
-  let next =
-    allocation.jobType == JobType.system.rawValue
-    ? try successorOnNode(of: allocation, evaluation, client) : try successor(of: allocation, evaluation, client)
+
+  var next: Identifier = .none
+  if allocation.jobType != JobType.system.rawValue { next = try successor(of: allocation, evaluation, client) }
+  if next.isNone { next = try unnamedSuccessor(of: allocation, evaluation, client) }
   guard !next.isNone else {
     throw CommandFailure("no replacement could be placed: see serai eval status \(invocation.shown(evaluation))")
   }
@@ -399,14 +435,16 @@ private func successor(
 ) throws -> Identifier {
   try client.watch("/v1/allocation/\(allocation.id)", namespace: allocation.namespace) { (old: Allocation) in
     if !old.nextAllocation.isNone { return old.nextAllocation }
+    if old.clientStatus == .unknown { throw CommandFailure(try client.whyNotReplaced(old)) }
+
     let done: Evaluation = try client.get("/v1/evaluation/\(evaluation)", namespace: allocation.namespace)
     let isPlaceless = done.status == .complete && (!done.failedTGAllocs.isEmpty || old.clientStatus.isTerminal)
     return isPlaceless ? Identifier.none : nil
   }
 }
 
-/// A system job's allocations don't name their successors: it is the newer one on the same node.
-private func successorOnNode(
+/// Canaries and a system job's allocations don't name their successors.
+private func unnamedSuccessor(
   of allocation: AllocationListStub, _ evaluation: Identifier, _ client: APIClient
 ) throws -> Identifier {
   try client.watch("/v1/evaluation/\(evaluation)", namespace: allocation.namespace) { (done: Evaluation) -> Void? in
@@ -414,7 +452,15 @@ private func successorOnNode(
   }
   let all: [AllocationListStub] = try client.get(
     "/v1/job/\(allocation.jobID.pathEncoded)/allocations", namespace: allocation.namespace)
-  return all.filter {
-    $0.nodeID == allocation.nodeID && $0.taskGroup == allocation.taskGroup && $0.createIndex > allocation.createIndex
-  }.max { $0.createIndex < $1.createIndex }?.id ?? .none
+  return all.filter { $0.takesPlace(of: allocation) }.max { $0.createIndex < $1.createIndex }?.id ?? .none
+}
+
+extension AllocationListStub {
+  /// Whether it is a newer allocation of the same system job on the same node, or a newer copy of the same canary.
+  func takesPlace(of old: AllocationListStub) -> Bool {
+    guard taskGroup == old.taskGroup, createIndex > old.createIndex else { return false }
+    if old.jobType == JobType.system.rawValue { return nodeID == old.nodeID }
+
+    return name == old.name && deploymentStatus?.canary == true && old.deploymentStatus?.canary == true
+  }
 }
