@@ -7,7 +7,7 @@ import Testing
 
   private func answers(_ status: String) -> [String: [FakeAgent.Answer]] {
     let allocation = """
-      {"ID": "\(Self.id)", "ClientStatus": "\(status)", "ClientDescription": "Tasks are running",
+      {"ID": "\(Self.id)", "ClientStatus": "\(status)", "DesiredStatus": "run", "ClientDescription": "Tasks are running",
        "TaskStates": {"t": {"State": "running", "StartedAt": "2026-07-23T12:00:00Z"}, "init": {"State": "dead"}}}
       """
     return [
@@ -31,5 +31,34 @@ import Testing
 
     let outcome = try await FakeAgent.run(["job", "logs", "web"], answers).outcome
     #expect(outcome.status == status && outcome.errors.contains(expected), "\(outcome)")
+  }
+
+  @Test(arguments: [("unknown", 2), ("running", 0)])
+  func aStopThatReplacesNothingIsNoSuccess(_ clientStatus: String, _ status: Int32) async throws {
+    var answers = answers(clientStatus)
+    answers["PUT /v1/allocation/\(Self.id)/stop"] = [.init(#"{"EvalID": "\#(Self.id)"}"#)]
+    answers["GET /v1/evaluation/\(Self.id)"] = [.init(#"{"ID": "\#(Self.id)", "Status": "complete"}"#)]
+    answers["GET /v1/evaluation/\(Self.id)/allocations"] = ["[]"]
+
+    let outcome = try await FakeAgent.run(["alloc", "stop", "aaaa"], answers).outcome
+    #expect(outcome.status == status && outcome.errors.contains("not replaced") == (status == 2), "\(outcome)")
+  }
+
+  @Test(arguments: [
+    ("down", "[]", "its tasks may run until"), ("ready", "[]", "have stopped."),
+    ("ready", #"[{"ClientStatus": "running", "Job": {"Type": "system"}}]"#, "have stopped, except for system jobs."),
+  ])
+  func aDrainSaysWhatMayStillRun(_ status: String, _ allocations: String, _ expected: String) async throws {
+    let path = "GET /v1/node/\(Canned.node)"
+    let draining = #"{"ID": "\#(Canned.node)", "Status": "disconnected", "DrainStrategy": {"Deadline": 1}}"#
+    let drained = #"{"ID": "\#(Canned.node)", "Status": "\#(status)", "LastDrain": {"Status": "complete"}}"#
+    let answers: [String: [FakeAgent.Answer]] = [
+      "GET /v1/nodes": [.init("[\(draining)]")], path: [.init(draining), .init(draining), .init(drained)],
+      path + "/allocations": [.init(allocations)],
+    ]
+
+    let outcome = try await FakeAgent.run(["node", "drain", "-monitor", "0959"], answers).outcome
+    #expect(outcome.status == 0 && outcome.output.contains(expected), "\(outcome)")
+    #expect(outcome.output.contains("is disconnected, and cannot report"))
   }
 }

@@ -185,6 +185,9 @@ private struct DrainMonitor {
         nextLook = .now + Self.explanationInterval
         for line in troubles(of: left) where told.insert(line).inserted { say(line) }
       }
+      if current.drainStrategy != nil, current.status == .disconnected, told.insert(disconnection).inserted {
+        say(disconnection)
+      }
       if current.drainStrategy != nil { data.news(on: node.id, client).forEach(say) }
       if current.drainStrategy != nil, !saidAllMarked, !known.isEmpty,
         left.allSatisfy({ $0.desiredTransition.migrate == true || $0.desiredStatus != .run })
@@ -197,7 +200,7 @@ private struct DrainMonitor {
         // It may have gone so fast that nobody saw the moment.
         if !saidAllMarked, !known.isEmpty { say("Node \"\(node.id)\" has marked all allocations for migration") }
         say("Node \"\(node.id)\" drain complete")
-        say("All allocations on node \"\(node.id)\" have stopped.")
+        say(conclusion(on: current, allocations))
         DrainDataReport.remains(client.data(onNode: node.id)).forEach(say)
         return 0
       }
@@ -208,6 +211,22 @@ private struct DrainMonitor {
   }
 
   private static let explanationInterval: Duration = .seconds(10)
+
+  private var disconnection: String {
+    "Node \"\(node.id)\" is disconnected, and cannot report that its allocations have stopped. "
+      + "If it is gone for good, run `serai operator api -X PUT /v1/node/\(node.id)/purge`"
+  }
+
+  /// What a complete drain has left running. Allocations also end by being lost, which stops no process.
+  private func conclusion(on current: Node, _ allocations: [Allocation]) -> String {
+    if current.status == .down || current.status == .disconnected {
+      return "Warning: node \"\(node.id)\" is \(current.status.rawValue). "
+        + "If it is only cut off, its tasks may run until it reaches a server again."
+    }
+
+    let hasSystemJobs = allocations.contains { !$0.clientStatus.isTerminal && $0.job?.type == .system }
+    return "All allocations on node \"\(node.id)\" have stopped" + (hasSystemJobs ? ", except for system jobs." : ".")
+  }
 
   /// What is wrong with the services that still run here, such as a replacement that cannot be prepared or a halted rollout.
   private func troubles(of left: [Allocation]) -> [String] {
