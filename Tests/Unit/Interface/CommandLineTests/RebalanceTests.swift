@@ -23,5 +23,14 @@ import Testing
     new.deploymentStatus?.healthy = true
     #expect(move.outcome(among: [new]) == .moved)
     #expect(move.outcome(among: []) == .failed)
+
+    // The old allocation's node is disconnected, before or after the stop.
+    old.clientStatus = .unknown
+    #expect(move.outcome(among: [old]) == .givenUp)
+    #expect(move.outcome(among: [old, new]) == .moved)
+    old.clientStatus = .running
+    #expect(move.outcome(among: [old, new]) == nil)
+    old.desiredStatus = .stop
+    #expect(move.outcome(among: [old, new]) == .moved)
   }
 }

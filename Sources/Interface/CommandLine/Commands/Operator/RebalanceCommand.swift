@@ -49,7 +49,7 @@ private struct Rebalancing {
 
       guard left < min(planned.moves.count, fewestLeft) else {
         throw CommandFailure(
-          "\(left) of \(planned.moves.count) allocations did not move: the node had become full or ineligible, or the replacement "
+          "\(left) of \(planned.moves.count) allocations did not move: the node had become full or unavailable, or the replacement "
             + "failed. `serai job status -namespace '*'` lists the failed ones")
       }
       fewestLeft = left
@@ -74,7 +74,7 @@ private struct Rebalancing {
     }
   }
 
-  /// Waits until the old allocation has ended and the new one has proven itself.
+  /// Waits until the old allocation is stopped and the new one has proven itself.
   private func follow(_ move: RebalanceResponse.Move) throws -> RebalanceResponse.Move.Outcome {
     let path: String = "/v1/job/\(move.jobID.pathEncoded)/allocations"
     let outcome: RebalanceResponse.Move.Outcome = try invocation.client.watch(
@@ -103,13 +103,13 @@ extension RebalanceResponse.Move {
   /// Nil while it is under way. An allocation that has ended may have been collected already.
   func outcome(among all: [AllocationListStub]) -> Outcome? {
     let live: [AllocationListStub] = all.filter { !$0.clientStatus.isTerminal }
-    if let old = live.first(where: { $0.id == allocationID }) {
-      let isGivenUp: Bool = old.desiredStatus == .run && old.desiredTransition.migrate != true
-      return isGivenUp ? .givenUp : nil
-    }
+
+    // A node that is disconnected reports no end, so the new allocation decides once the old one is stopped or unknown.
+    let old = live.first { $0.id == allocationID && $0.desiredStatus == .run }
+    if let old, old.clientStatus != .unknown { return old.desiredTransition.migrate == true ? nil : .givenUp }
 
     guard let new = live.first(where: { $0.previousAllocation == allocationID && $0.desiredStatus == .run }) else {
-      return .failed
+      return old == nil ? .failed : .givenUp
     }
     return new.deploymentStatus?.healthy.map { $0 ? .moved : .failed }
   }
