@@ -148,6 +148,10 @@ struct Monitor {
         waiting = deployment.statusDescription
         line(waiting)
       }
+      if let step = operatorStep(in: deployment), step != waiting {
+        waiting = step
+        line("Waiting: \(step)")
+      }
       switch deployment.status {
       case .blocked where waitsForRegions: continue
       case .running, .pending, .initializing, .unblocking:
@@ -166,6 +170,18 @@ struct Monitor {
       if let next = try rollback(of: deployment) { _ = try self.deployment(next, pause: pause) }
       return 1
     }
+  }
+
+  /// What an operator has to do before the deployment goes on. It has no deadline meanwhile.
+  private func operatorStep(in deployment: Deployment) -> String? {
+    // A pause before the promotion ends the command.
+    let mayWait = deployment.status == (deploymentNeedsPromotion(deployment) ? .running : .paused)
+    guard mayWait else { return nil }
+
+    // An extra, whose failure must not end the wait.
+    let job = JobIdentity(deployment.namespace, deployment.jobID)
+    guard let verdict = try? VerdictWatch(job, since: deployment.createIndex, invocation).current() else { return nil }
+    return verdict.outcome == .blocked && verdict.waitReason == .deployment ? verdict.reason : nil
   }
 
   /// The deployment of the version that a job goes back to; nil when it doesn't.

@@ -80,9 +80,9 @@ import Testing
       request: "PUT /v1/deployment/pause/\(Canned.deployment)?namespace=default",
       body: ["DeploymentID": .string(Canned.deployment), "Pause": true]),
     Case(
-      arguments: ["deployment", "promote", "-detach", "-group", "a", "f7b6"],
+      arguments: ["deployment", "promote", "-detach", "-group", "example", "f7b6"],
       request: "PUT /v1/deployment/promote/\(Canned.deployment)?namespace=default",
-      body: ["DeploymentID": .string(Canned.deployment), "All": false, "Groups": ["a"]]),
+      body: ["DeploymentID": .string(Canned.deployment), "All": false, "Groups": ["example"]]),
     Case(
       arguments: ["deployment", "fail", "-detach", "f7b6"],
       request: "PUT /v1/deployment/fail/\(Canned.deployment)?namespace=default"),

@@ -130,6 +130,10 @@ private func promote(_ deployment: Deployment, _ invocation: Invocation) throws 
   request.deploymentID = deployment.id
   request.groups = invocation.parsed.all("group")
   request.all = request.groups.isEmpty
+  for name in request.groups where deployment.taskGroups[name] == nil {
+    invocation.terminal.printError("Warning: the deployment has no group \"\(name)\"")
+  }
+
   let response: DeploymentUpdateResponse = try invocation.client.put(
     "/v1/deployment/promote/\(deployment.id)", body: request, namespace: deployment.namespace)
   return try finish(response, "Deployment \"\(deployment.id)\" promoted", invocation)
