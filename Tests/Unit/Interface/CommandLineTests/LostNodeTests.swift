@@ -7,7 +7,7 @@ import Testing
 
   private func answers(_ status: String) -> [String: [FakeAgent.Answer]] {
     let allocation = """
-      {"ID": "\(Self.id)", "ClientStatus": "\(status)", "DesiredStatus": "run", "ClientDescription": "Tasks are running",
+      {"ID": "\(Self.id)", "ClientStatus": "\(status)", "ClientDescription": "Tasks are running",
        "TaskStates": {"t": {"State": "running", "StartedAt": "2026-07-23T12:00:00Z"}, "init": {"State": "dead"}}}
       """
     return [
@@ -36,6 +36,9 @@ import Testing
   @Test(arguments: [("unknown", 2), ("running", 0)])
   func aStopThatReplacesNothingIsNoSuccess(_ clientStatus: String, _ status: Int32) async throws {
     var answers = answers(clientStatus)
+    answers["GET /v1/allocation/\(Self.id)"] = [
+      .init(#"{"ID": "\#(Self.id)", "JobID": "web", "ClientStatus": "\#(clientStatus)", "DesiredStatus": "run"}"#)
+    ]
     answers["PUT /v1/allocation/\(Self.id)/stop"] = [.init(#"{"EvalID": "\#(Self.id)"}"#)]
     answers["GET /v1/evaluation/\(Self.id)"] = [.init(#"{"ID": "\#(Self.id)", "Status": "complete"}"#)]
     answers["GET /v1/evaluation/\(Self.id)/allocations"] = ["[]"]
