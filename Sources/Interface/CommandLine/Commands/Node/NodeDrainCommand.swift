@@ -214,7 +214,7 @@ private struct DrainMonitor {
 
   private var disconnection: String {
     "Node \"\(node.id)\" is disconnected, and cannot report that its allocations have stopped. "
-      + "If it is gone for good, run `serai operator api -X PUT /v1/node/\(node.id)/purge`"
+      + "Unless it returns, the drain is cancelled at its deadline. If it is gone for good, run `serai operator api -X PUT /v1/node/\(node.id)/purge`"
   }
 
   /// What a complete drain has left running. Allocations also end by being lost, which stops no process.
