@@ -32,10 +32,12 @@ struct DependencyWatch {
     if waiting.isEmpty { return }
     var changed: Set<JobKey> = []
     changes.forEachJob { changed.insert($0) }
-    // A dependency waits for the result of a stopping allocation only while its node can report one.
+    // A dependency waits for the result of a stopping allocation only while its node can report one, and for a system
+    // job's health on a node only while that is eligible.
     for record in changes.records {
       switch record {
-      case .node(let node) where node.value.status != .ready, .nodeRemoved(let node):
+      case .node(let node) where node.value.status != .ready || node.value.schedulingEligibility != .eligible,
+        .nodeRemoved(let node):
         changed.formUnion(state.allocations(onNode: node.value.id).map(\.value.jobKey))
       default: break
       }

@@ -172,7 +172,8 @@ package enum Outcome: Equatable {
     var good: Int = 0
     let open: [StoredAllocation]
     if job.isLongRunning {
-      open = allocations.map(\.value).filter { $0.runs(job) && !$0.isTerminal && !$0.isStandby }
+      let live = allocations.map(\.value).filter { $0.runs(job) && !$0.isTerminal && !$0.isStandby }
+      open = job.runsOnEveryNode ? live + awaitingRetry(of: job, among: allocations, state) : live
     } else {
       let progress: BatchProgress = .init(of: job, allocations)
       good = progress.succeeded
@@ -183,6 +184,15 @@ package enum Outcome: Equatable {
     good += healthy
     guard job.runsOnEveryNode, group.count != 0 else { return good >= group.count ?? 1 }
     return good > 0 && healthy == open.count
+  }
+
+  /// Returns the failed allocations that a system job is to replace. It has no count by which their nodes would be missed.
+  private static func awaitingRetry(of job: Job, among allocations: [Shared<StoredAllocation>], _ state: StateReader)
+    -> [StoredAllocation]
+  {
+    Instance.lastAllocations(of: job, among: allocations).filter {
+      $0.runs(job) && $0.clientStatus == .failed && !$0.hasFailedOnClosedNode(state)
+    }
   }
 
   private static func isHealthy(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {

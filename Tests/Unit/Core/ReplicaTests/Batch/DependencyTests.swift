@@ -281,6 +281,33 @@ import Testing
     #expect(cluster.started.last == "report")
   }
 
+  @Test(arguments: [false, true]) func aSystemJobIsNotHealthyWhileItIsDownOnAnEligibleNode(closesNode: Bool) throws {
+    var cluster = PlayedCluster.batch(nodes: 3)
+    try cluster.submit(Jobfile(id: "agent", type: "system"))
+    cluster.run(for: .minutes(2))
+
+    // The first failure is made up for at once, and the second after a delay of 15 seconds or more.
+    let node = try #require(cluster.running("agent").first).nodeID
+    for _ in 0..<2 {
+      let allocation = try #require(cluster.running("agent").first { $0.nodeID == node })
+      cluster.end(allocation.id, on: node, failed: true)
+      cluster.run(for: .seconds(5))
+    }
+    try #require(cluster.running("agent").count == 2)
+
+    try cluster.submit(work("report", job: after("job", "agent", "healthy")))
+    #expect(!cluster.started.contains("report"))
+
+    if closesNode {
+      var closing = NodeEligibilityUpdate()
+      closing.node = node
+      closing.eligibility = .ineligible
+      cluster.propose(.nodeEligibilityUpdate(closing))
+    }
+    cluster.run(for: closesNode ? .seconds(1) : .minutes(2))
+    #expect(cluster.started.last == "report")
+  }
+
   @Test func aRollbackFailsTheWaitForAHealthyService() throws {
     var cluster = PlayedCluster.batch()
     var database = Jobfile(id: "db", group: "update {\nauto_revert = true\n}")
