@@ -116,10 +116,14 @@ package enum Outcome: Equatable {
     guard job.isLongRunning, deployment?.status != .successful else { return false }
 
     // The waiting job may be the test that decides on the promotion. Each would then wait for the other.
-    if deployment?.needsManualPromotion(state) == true { return false }
+    let needsPromotion: Bool = deployment?.needsManualPromotion(state) == true
+    if needsPromotion, !job.runsOnEveryNode { return false }
 
     return allocations.lazy.map(\.value).contains {
-      !$0.isTerminal && $0.clientStatus != .unknown && $0.awaitsUpdate(to: job, state)
+      // A system job's groups without canaries go on meanwhile.
+      if needsPromotion, deployment?.taskGroups[$0.groupName]?.awaitsPromotion == true { return false }
+
+      return !$0.isTerminal && $0.clientStatus != .unknown && $0.awaitsUpdate(to: job, state)
     }
   }
 

@@ -250,6 +250,22 @@ import Testing
     #expect(cluster.health("report").status == .complete)
   }
 
+  @Test func canariesDoNotEndTheWaitForAnotherGroupOfASystemJob() throws {
+    var cluster = PlayedCluster.batch(nodes: 3)
+    let rolling = Jobfile.group("logs", "update {\nmax_parallel = 1\n}")
+    var agent = Jobfile(id: "agent", type: "system", group: "update {\ncanary = 30\n}", more: rolling)
+    try cluster.submit(agent)
+    cluster.run(for: .minutes(2))
+
+    agent.task = "env { V = 1 }"
+    agent.more = rolling.replacing("driver", with: "env { V = 1 }\ndriver")
+    try cluster.submit(agent, work("report", job: after("job", "agent", "healthy")))
+    cluster.run(for: .minutes(5))
+
+    #expect(cluster.deployment("agent")?.taskGroups["web"]?.awaitsPromotion == true)
+    #expect(cluster.started.last == "report")
+  }
+
   @Test func aServiceWithFewerCanariesThanInstancesIsHealthyOnlyAfterItsUpdate() throws {
     var cluster = try updating(Jobfile(id: "db", count: 2, group: "update {\ncanary = 1\n}"))
     #expect(!cluster.started.contains("report"))
