@@ -97,6 +97,12 @@ final class GroupStatus {
     addFailedDeployment(among: present, outdated: outdated)
   }
 
+  /// Whether its condition only points to other members of its gang, whose own conditions say what is wrong.
+  var awaitsGang: Bool {
+    guard let condition else { return false }
+    return condition.wait == .gang || state.allocation(condition.allocation)?.value.awaitsWorkers == true
+  }
+
   /// A fault must not hide that the deployment has failed, whether that version has caused the fault or might have mended it.
   private func addFailedDeployment(among allocations: [Shared<StoredAllocation>], outdated: Int) {
     guard let deployment, deployment.status == .failed, deployment.taskGroups[counts.name] != nil, let condition,
@@ -315,7 +321,8 @@ final class GroupStatus {
     } else if let ended, hasFailed || job.status == .dead {
       note(HealthCondition(.fault, hold ?? Self.end(of: ended), of: ended.id), explaining: holds.first?.code)
     } else if job.status == .dead, isBatch, let stopped = BatchProgress(of: job.spec.value, all).unfinished.last {
-      note(HealthCondition(.fault, hold ?? "its work was cut short: \(stopped.desiredDescription)", of: stopped.id))
+      let text: String = hold ?? "its work was cut short: \(stopped.desiredDescription)"
+      note(HealthCondition(.fault, text, of: stopped.id), explaining: holds.first?.code)
     } else if job.status == .dead, job.spec.value.type == .batch, queued > 0 {
       let remedy: String = "`serai job eval \(job.key.asCommandTarget)` queues it again"
       note(HealthCondition(.fault, "its evaluation was deleted before all its work was placed; \(remedy)"))

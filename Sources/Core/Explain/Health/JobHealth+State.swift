@@ -40,7 +40,8 @@ extension JobHealth {
     }
 
     let worst: GroupStatus? = statuses.filter { $0.condition != nil }.max {
-      ($0.condition?.severity).isBelow($1.condition?.severity)
+      if $0.condition?.severity == $1.condition?.severity { return $0.awaitsGang && !$1.awaitsGang }
+      return ($0.condition?.severity).isBelow($1.condition?.severity)
     }
     if let worst, let condition = worst.condition {
       reason = (groups.count > 1 ? "group \"\(worst.counts.name)\": " : "") + worst.counts.reason

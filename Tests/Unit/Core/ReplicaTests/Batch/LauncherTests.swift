@@ -61,6 +61,29 @@ import Testing
     #expect(cluster.health("mpi").status == .complete && cluster.violations == [])
   }
 
+  @Test func theJobsReasonIsOfTheWorkersThatTheLeaderWaitsFor() throws {
+    var cluster = PlayedCluster.batch(nodes: 2)
+    try cluster.submit(work("mpi", job: "gang = true", group: "leader = true", more: Jobfile.group("workers")))
+
+    #expect(cluster.health("mpi").reason.hasPrefix(#"group "workers": "#))
+  }
+
+  @Test(arguments: ["web", "launcher"]) func theJobsReasonIsOfTheGroupThatHasFailed(group: String) throws {
+    var cluster = PlayedCluster.batch(nodes: 2)
+    var once = file
+    once.job += "\nreschedule {\nattempts = 0\nunlimited = false\n}"
+    try cluster.submit(once)
+    cluster.run(for: .seconds(20))
+
+    let member = try #require(cluster.running("mpi").first { $0.groupName == group })
+    cluster.end(member.id, on: member.nodeID, failed: true)
+    cluster.run(for: .minutes(2))
+
+    let health = cluster.health("mpi")
+    #expect(health.status == .failed && health.waitReason == .notRescheduled)
+    #expect(health.reason.hasPrefix("group \"\(group)\": ") && health.allocID == member.id)
+  }
+
   @Test(arguments: [
     (work("a", group: "leader = true"), "gang = true"),
     (work("a", count: 0, job: "gang = true", group: "leader = true"), "at least 1"),
