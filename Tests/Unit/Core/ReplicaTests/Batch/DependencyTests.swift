@@ -250,6 +250,22 @@ import Testing
     #expect(cluster.health("report").status == .complete)
   }
 
+  @Test func canariesDoNotEndTheWaitForAnotherGroupOfASystemJob() throws {
+    var cluster = PlayedCluster.batch(nodes: 3)
+    let rolling = Jobfile.group("logs", "update {\nmax_parallel = 1\n}")
+    var agent = Jobfile(id: "agent", type: "system", group: "update {\ncanary = 30\n}", more: rolling)
+    try cluster.submit(agent)
+    cluster.run(for: .minutes(2))
+
+    agent.task = "env { V = 1 }"
+    agent.more = rolling.replacing("driver", with: "env { V = 1 }\ndriver")
+    try cluster.submit(agent, work("report", job: after("job", "agent", "healthy")))
+    cluster.run(for: .minutes(5))
+
+    #expect(cluster.deployment("agent")?.taskGroups["web"]?.awaitsPromotion == true)
+    #expect(cluster.started.last == "report")
+  }
+
   @Test func aServiceWithFewerCanariesThanInstancesIsHealthyOnlyAfterItsUpdate() throws {
     var cluster = try updating(Jobfile(id: "db", count: 2, group: "update {\ncanary = 1\n}"))
     #expect(!cluster.started.contains("report"))
@@ -278,6 +294,33 @@ import Testing
     try cluster.submit(agent, work("report", job: after("job", "agent", "healthy")))
     cluster.run(for: .minutes(5))
     try #require(cluster.running("agent").contains { $0.job.value.version == 0 })
+    #expect(cluster.started.last == "report")
+  }
+
+  @Test(arguments: [false, true]) func aSystemJobIsNotHealthyWhileItIsDownOnAnEligibleNode(closesNode: Bool) throws {
+    var cluster = PlayedCluster.batch(nodes: 3)
+    try cluster.submit(Jobfile(id: "agent", type: "system"))
+    cluster.run(for: .minutes(2))
+
+    // The first failure is made up for at once, and the second after a delay of 15 seconds or more.
+    let node = try #require(cluster.running("agent").first).nodeID
+    for _ in 0..<2 {
+      let allocation = try #require(cluster.running("agent").first { $0.nodeID == node })
+      cluster.end(allocation.id, on: node, failed: true)
+      cluster.run(for: .seconds(5))
+    }
+    try #require(cluster.running("agent").count == 2)
+
+    try cluster.submit(work("report", job: after("job", "agent", "healthy")))
+    #expect(!cluster.started.contains("report"))
+
+    if closesNode {
+      var closing = NodeEligibilityUpdate()
+      closing.node = node
+      closing.eligibility = .ineligible
+      cluster.propose(.nodeEligibilityUpdate(closing))
+    }
+    cluster.run(for: closesNode ? .seconds(1) : .minutes(2))
     #expect(cluster.started.last == "report")
   }
 
