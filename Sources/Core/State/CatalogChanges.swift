@@ -21,7 +21,8 @@ public struct CatalogChanges: Sendable {
     for record in changes.records {
       switch record {
       case .allocation(let row), .allocationRemoved(let row):
-        if hasServices || row.value.isServerTerminal && !row.value.ports.isEmpty { allocations.insert(row.value.id) }
+        // Its `drainingPorts` open and close while it has no service.
+        if hasServices || !row.value.ports.isEmpty { allocations.insert(row.value.id) }
         if row.value.isClientTerminal { vacatedNodes.insert(row.value.nodeID) }
       case .node(let row), .nodeRemoved(let row): nodes.insert(row.value.id)
       case .row(let row) where row.table == .intentions:

@@ -178,8 +178,15 @@ import Testing
     }
     #expect(cluster.state.reader.registrations(ofService: Self.web).isEmpty)
 
-    _ = try offer(nil, by: 100, in: &cluster, .failed)
+    let before = cluster.state.reader
+    var news = CatalogChanges()
+    news.add(try offer(nil, by: 100, in: &cluster, .failed))
     #expect(openPorts(in: cluster) == [[], []])
+
+    // The port may be another namespace's next, so the callers' nodes must be told.
+    var touched: Set<CatalogTopic> = []
+    news.forEachRow(from: before, to: cluster.state.reader) { topic, _ in touched.insert(topic) }
+    #expect(touched == [CatalogTopic(.peers, "default"), CatalogTopic(.service, "web")])
   }
 
   @Test func aSnapshotHasThem() throws {
