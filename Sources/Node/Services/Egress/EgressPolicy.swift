@@ -114,9 +114,9 @@ struct EgressPolicy: Sendable {
     aliases = []
     for (rule, mark) in names {
       for (instance, port) in namedInstances(of: rule, in: catalog, local: local) {
-        let host: String = instance.service.address
-        guard IPAddress(host) == nil, host.first != "*" else { continue }
-        aliases.append((EgressRule(.host(host.lowercased()), port: port), mark))
+        // Read as an entry, a name loses its capitals and its final dot.
+        guard case .host(let host) = EgressRule(instance.service.address)?.target, host.first != "*" else { continue }
+        aliases.append((EgressRule(.host(host), port: port), mark))
       }
     }
   }

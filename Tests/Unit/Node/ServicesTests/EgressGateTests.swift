@@ -39,6 +39,16 @@ import Testing
     #expect(gate.permits(name) == isAllowed)
   }
 
+  @Test(arguments: [("DB.example.", true), ("*.example", false), ("*", false)])
+  func aServicesAddressIsReadAsOneHostName(_ address: String, _ isAllowed: Bool) throws {
+    var snapshot = DNSCatalog.Snapshot()
+    snapshot.parts["service/db", default: CatalogRecords()].instances = [instance(at: address, in: "data")]
+    gate.fallBack(on: DNSCatalog(snapshot))
+
+    let name = try #require(DNSName("db.example"))
+    #expect(gate.permits(name) == isAllowed)
+  }
+
   @Test func theNameOfANodeResolves() {
     var node = CatalogNode()
     node.name = "box"
