@@ -108,11 +108,11 @@ import Testing
   func aVolumeThatHasMovedOnGetsNoEmptyTwin(nodes: [Int], isRefused: Bool) async throws {
     func node(_ number: Int) -> String { "00000000-0000-4000-8000-00000000000\(number)" }
 
-    var files: [String: String] = [:]
+    let folder = try TemporaryFolder()
     for number in nodes {
-      files["\(number).hcl"] = "type = \"host\"\nname = \"data\"\nplugin_id = \"mkdir\"\nnode_id = \"\(node(number))\""
+      let text = "type = \"host\"\nname = \"data\"\nplugin_id = \"mkdir\"\nnode_id = \"\(node(number))\""
+      try folder.write("\(number).hcl", text)
     }
-    let folder = try TemporaryFolder(files: files)
 
     let volume = """
       {"ID": "\(Canned.deployment)", "Name": "data", "Namespace": "default", "PluginID": "mkdir", "State": "ready",
