@@ -25,22 +25,29 @@ import Testing
   private static let stagingID: String = "db41e07a-0000-4000-8000-000000000001"
   private static let staging: String = #"{"ID": "\#(stagingID)", "Name": "db-staging", "Namespace": "default"}"#
 
-  @Test(arguments: [
-    ["delete", "-type", "host", "db"], ["export", "db", "/dev/null"], ["import", "db", "/dev/null"], ["move", "db"],
-    ["recover", "-empty", "db"],
-  ])
+  @Test(arguments: [["delete", "-type", "host", "db"], ["recover", "-empty", "db"]])
   func aHostVolumeThatOnlyBeginsAlikeIsLeftAlone(_ words: [String]) async throws {
-    let (outcome, agent) = try await FakeAgent.run(["volume"] + words, ["GET /v1/volumes": [.init("[\(Self.staging)]")]])
+    let (outcome, agent) = try await FakeAgent.run(
+      ["volume"] + words, ["GET /v1/volumes": [.init("[\(Self.staging)]")]])
 
     #expect(outcome.status == 1)
     #expect(outcome.errors.contains("If you mean \"db-staging\", give its whole name or its ID db41e07a"), "\(outcome)")
     #expect(!agent.asked.contains { $0.contains(Self.stagingID) })
   }
 
+  @Test(arguments: [["export", "db-s", "/dev/null"], ["import", "db4", "/dev/null"], ["move", "db"]])
+  func aPrefixIsEnoughWhereNoDataIsGivenUp(_ words: [String]) async throws {
+    let answers: [String: [FakeAgent.Answer]] = ["GET /v1/volumes": [.init("[\(Self.staging)]")]]
+    let (outcome, agent) = try await FakeAgent.run(["volume"] + words, answers)
+
+    #expect(agent.asked.contains { $0.contains("/\(Self.stagingID)/\(words[0])") }, "\(outcome)")
+  }
+
   @Test(arguments: ["db-staging", "db41e07a", VolumeCommandTests.stagingID])
   func aHostVolumeIsDeletedByItsNameOrID(_ argument: String) async throws {
+    let copy = #"{"ID": "11111111-0000-4000-8000-000000000002", "Name": "\#(Self.stagingID)", "Namespace": "default"}"#
     let answers: [String: [FakeAgent.Answer]] = [
-      "GET /v1/volumes": [.init("[\(Self.staging)]")], "DELETE /v1/volume/host/\(Self.stagingID)": ["{}"],
+      "GET /v1/volumes": [.init("[\(Self.staging), \(copy)]")], "DELETE /v1/volume/host/\(Self.stagingID)": ["{}"],
     ]
     let (outcome, _) = try await FakeAgent.run(["volume", "delete", "-type", "host", argument], answers)
 

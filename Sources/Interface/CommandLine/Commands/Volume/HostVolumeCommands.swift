@@ -44,7 +44,7 @@ extension Invocation {
 
   /// `volume delete`.
   func deleteHostVolume(_ nameOrID: String) throws {
-    let volume: DynamicHostVolume = try hostVolume(nameOrID)
+    let volume: DynamicHostVolume = try hostVolume(exactly: nameOrID)
     let _: JSONValue = try client.delete(
       "/v1/volume/host/\(volume.id)", has("force") ? ["force": "true"] : [:], namespace: volume.namespace)
     terminal.print("Successfully deleted volume \"\(volume.id)\"!")
@@ -104,25 +104,29 @@ extension Invocation {
     try parsed.value("node").map { try Identifier($0) ?? client.node(prefixOrName: $0).id }
   }
 
-  /// Returns the volume whose data a command is to act on. That takes its whole name, or at least its short id.
+  /// Returns the one volume whose name or id begins with a text.
+  func hostVolume(prefix: String, namespace: String? = nil, on node: Identifier? = nil) throws -> DynamicHostVolume {
+    let candidates = try hostVolumes(matching: prefix, namespace: namespace).filter { node == nil || $0.nodeID == node }
+    return try onlyHostVolume(among: candidates, prefix: prefix)
+  }
+
+  /// Returns the volume whose data a command may give up. That takes at least its short id, or its whole name.
   ///
   /// A shorter prefix could mean another volume: once `db` is gone, it also begins the name `db-staging` and the id `db41e07a`.
-  func hostVolume(_ nameOrID: String, on node: Identifier? = nil) throws -> DynamicHostVolume {
-    let candidates = try hostVolumes(matching: nameOrID).filter { node == nil || $0.nodeID == node }
-    let volume = try onlyHostVolume(among: candidates, prefix: nameOrID)
+  func hostVolume(exactly nameOrID: String) throws -> DynamicHostVolume {
+    let candidates = try hostVolumes(matching: nameOrID)
 
-    let isID = nameOrID.hasPrefix(volume.id.short) && volume.id.description.hasPrefix(nameOrID)
-    guard volume.name == nameOrID || isID else {
+    // An id wins, because a copy may be named for the id of its original.
+    let byID = candidates.filter { nameOrID.hasPrefix($0.id.short) && $0.id.description.hasPrefix(nameOrID) }
+    if !byID.isEmpty { return try onlyHostVolume(among: byID, prefix: nameOrID) }
+
+    let volume = try onlyHostVolume(among: candidates, prefix: nameOrID)
+    guard volume.name == nameOrID else {
       throw CommandFailure(
         "No host volume is named \"\(nameOrID)\". If you mean \"\(volume.name)\", "
           + "give its whole name or its ID \(volume.id.short)")
     }
     return volume
-  }
-
-  /// Returns the one volume whose name or id begins with a text.
-  private func hostVolume(prefix: String, namespace: String? = nil) throws -> DynamicHostVolume {
-    try onlyHostVolume(among: try hostVolumes(matching: prefix, namespace: namespace), prefix: prefix)
   }
 
   /// A volume with exactly that name wins over the other candidates.
