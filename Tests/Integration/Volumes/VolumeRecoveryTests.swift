@@ -52,6 +52,27 @@ import Testing
     }
   }
 
+  @Test func aVolumeStaysWhileAnotherOneHasItsDirectory() async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await MovingCluster(scratch)
+      let user = Operator(agent: cluster.server)
+      let path = cluster.path(on: 0)
+
+      let text = "type = \"host\"\nname = \"renamed\"\nnode_id = \"\(cluster.nodes[0])\"\nhost_path = \"\(path)\"\n"
+      try await cluster.server.succeeds("volume", "register", try scratch.write("renamed.hcl", text))
+      try await user.expect("touch \(path)/rows")
+
+      for command in ["delete -type host", "delete -type host -force", "move"] {
+        try await user.expect("serai volume \(command) data", code: 1, says: "the path of another volume")
+      }
+      try await user.expect("serai volume delete -type host renamed")
+      #expect(Files.exists(path + "/rows"))
+
+      try await user.expect("serai volume delete -type host data")
+      #expect(!Files.exists(path))
+    }
+  }
+
   @Test func aVolumeThatWasCreatedAgainAfterTheSnapshotKeepsItsPlace() async throws {
     try await Scratch.with { scratch in
       let cluster = try await MovingCluster(scratch)

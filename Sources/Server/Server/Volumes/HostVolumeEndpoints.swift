@@ -50,6 +50,7 @@ public struct HostVolumeEndpoints: Subsystem {
       var current: DynamicHostVolume = try Self.hostVolume(id, namespace, in: state)
       guard current.nodeID == volume.nodeID else { throw VolumeMoveEndpoints.overtaken }
       try Self.requireUnused(current, state)
+      try Self.requireNoVolumeInside(current, state)
       // A move that has lost a node for good never ends by itself.
       if force, current.move?.phase.isReversible == false { current.move = nil }
       try Self.requireSettled(current)
@@ -214,6 +215,22 @@ public struct HostVolumeEndpoints: Subsystem {
       throw ServerError(
         .conflict, "volume \(volume.id) in use by allocations \(users.joined(separator: ", ")): stop them first")
     }
+  }
+
+  /// A deletion or a move removes the whole directory of a volume of `mkdir`, also what other volumes have in it.
+  static func requireNoVolumeInside(_ volume: DynamicHostVolume, _ state: StateReader) throws(ServerError) {
+    // A node that is away deletes nothing, and `-force` must still drop its records.
+    guard volume.isMovable, let node = state.node(volume.nodeID)?.value, node.status == .ready else { return }
+
+    let directory = volume.hostPath.split(atASCII: "/")
+    let others = node.hostVolumes.values.filter { $0.id != volume.id.description }
+    guard let path = others.map(\.path).filter({ $0.split(atASCII: "/").starts(with: directory) }).min() else { return }
+
+    // The other volume may be of a namespace that the caller cannot read, so it is not named.
+    throw ServerError(
+      .conflict,
+      "volume \"\(volume.name)\" holds \(path), which is the path of another volume of node \"\(node.name)\": "
+        + "remove that volume first")
   }
 
   /// Evaluates the jobs of claims that end, whose allocations may have been waiting for the claimed volume.

@@ -28,7 +28,10 @@ public struct VolumeMoveEndpoints: Subsystem {
 
   func begin(_ asked: VolumeMoveRequest) async throws(ServerError) -> VolumeMove {
     var request = asked
-    for volume in asked.volumes(reader) { request.usedBytes[volume.id] = try await usedBytes(of: volume) }
+    for volume in asked.volumes(reader) {
+      try HostVolumeEndpoints.requireNoVolumeInside(volume, reader)
+      request.usedBytes[volume.id] = try await usedBytes(of: volume)
+    }
 
     let move = try await dryRuns.run { [request, region = configuration.region] dryRun, _ throws(ServerError) in
       do throws(VolumeMoveRequest.Refusal) {
