@@ -97,8 +97,10 @@ package struct TarImport: Sendable {
     let reader: TarReader = try .init(source)
     var writer: IncomingTree = .init(tree)
     var top: ArchiveEntry?
+    var hasMembers = false
 
     while let member = try reader.next() {
+      hasMembers = true
       guard let entry = try ArchiveEntry(member, acls: reader.textACLs) else { continue }
       guard !entry.place.stays(in: TreePath("./" + stagingName)) else {
         throw ClientError(.invalid, "the archive has \(stagingName), so it was made of an unfinished import")
@@ -114,6 +116,9 @@ package struct TarImport: Sendable {
       if let content = writer.currentFile { try reader.copy(member, to: content.file.descriptor) }
     }
     guard !reader.lacksEndMark else { throw ClientError(.invalid, "the archive is cut short") }
+
+    // Even the export of an empty volume has its root. This is what `tar` writes when it finds none of its files.
+    guard hasMembers else { throw ClientError(.invalid, "the archive has no entries: check the command that made it") }
 
     // A compressed stream has its checksum at the end.
     while try !source().isEmpty {}

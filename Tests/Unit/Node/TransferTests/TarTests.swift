@@ -28,7 +28,7 @@ import Workload
   }
 
   @Test(arguments: [
-    "head -c -1024 a.tar >bad", "head -c 500000 a.tar >bad", ": >bad", "seq 9999 >bad",
+    "head -c -1024 a.tar >bad", "head -c 500000 a.tar >bad", ": >bad", "seq 9999 >bad", "tar -cf bad -T /dev/null",
     "tar -C a -Pcf bad --transform 's,^,../../,' text",
     "ln -s \"$PWD\" out; tar -cf bad out; tar -C a -rf bad --transform 's,^,out/,' text",
   ])
@@ -51,6 +51,13 @@ import Workload
 
     await #expect(throws: ClientError.self) { try await trees.fill(from: "bad") }
     #expect(try trees.shell("find b -mindepth 1") == "b/.serai-import\n")
+  }
+
+  @Test func theArchiveOfAnEmptyDirectoryIsTaken() async throws {
+    try trees.shell("mkdir bare; tar -C bare -cf bare.tar .")
+    try await trees.fill(from: "bare.tar")
+
+    #expect(try trees.shell("find b -mindepth 1") == "")
   }
 
   @Test func onlyAnEmptyVolumeIsFilled() async throws {
