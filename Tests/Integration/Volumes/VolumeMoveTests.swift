@@ -126,6 +126,24 @@ import Testing
     }
   }
 
+  @Test func aMoveSaysWhyItCannotDeleteTheOldCopy() async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await MovingCluster(scratch, canLosePower: true)
+      let file = cluster.path(on: 0) + "/rows"
+
+      try await scratch.shell("touch \(file); chattr +i \(file)")
+      try await cluster.server.succeeds("volume", "move", "-detach", "data")
+      try await until("the move names its obstacle", within: 120) {
+        try await cluster.volume()["MoveProblem"]?.stringValue?.contains("rows") == true
+      }
+      try await cluster.server.shows("Move Is Held Up", in: "volume", "status", "data")
+
+      try await scratch.shell("chattr -i \(file)")
+      #expect(try await cluster.settle() == 1)
+      #expect(try await cluster.volume()["MoveProblem"] == nil)
+    }
+  }
+
   @Test func aMoveThatCannotFinishLeavesTheVolumeInUse() async throws {
     try await Scratch.with { scratch in
       let cluster = try await MovingCluster(scratch)

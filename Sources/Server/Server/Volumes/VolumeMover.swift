@@ -119,8 +119,19 @@ extension VolumeMoveEndpoints {
         if isHopeless, move.phase.isReversible, (try? await giveUp(id, to: target, because: problem)) != nil {
           continue
         }
+        if isHopeless, move.phase == .finishing { await note(problem, about: move) }
         await backoff.wait()
       }
+    }
+  }
+
+  /// A move that can no longer be undone keeps trying, so its volumes have to say what an operator must mend.
+  private func note(_ problem: String, about move: VolumeMove) async {
+    for var volume in move.volumes where volume.moveProblem != problem {
+      volume.moveProblem = problem
+
+      // The next attempt records it if this one cannot.
+      try? await update(volume) { [volume] _ in HostVolumeChange.with { $0.volume = volume } }
     }
   }
 
@@ -196,6 +207,7 @@ extension VolumeMoveEndpoints {
         var random = SystemRandomNumberGenerator()
         var change = move.change(of: volume, entering: phase, state, random: &random)
         if let path = paths[volume.id] { change.volume?.hostPath = path }
+        if phase == nil, move.phase == .finishing { change.volume?.moveProblem = "" }
         if phase == nil { change.evaluations = systemEvaluations(for: .none, state) }
         return change
       }

@@ -34,7 +34,7 @@ extension NodeData {
   private var status: String {
     switch role {
     case .only: "only copy, " + (progress ?? (migrates ? "moves in a drain" : "stays in a drain")) + problemClause
-    case .spare: "second copy, " + (progress ?? "left by a move")
+    case .spare: "second copy, " + (progress ?? "left by a move") + problemClause
     case .unrecorded: "a copy that the servers do not use"
     }
   }
@@ -55,8 +55,8 @@ struct DrainDataReport {
     guard .now >= nextLook else { return [] }
 
     let lines = client.data(onNode: node).filter(\.migrates).map { item in
-      let state = item.progress.map { "is \($0)" } ?? "has not left yet\(item.problemClause)"
-      return "Data: \(item.title) \(state)"
+      let state = item.progress.map { "is \($0)" } ?? "has not left yet"
+      return "Data: \(item.title) \(state)\(item.problemClause)"
     }
     nextLook = .now + Self.interval
 

@@ -49,6 +49,7 @@ private func users(of volume: DynamicHostVolume, _ client: APIClient) -> [Alloca
 
 private func follow(_ move: HostVolumeMove, of volume: DynamicHostVolume, _ invocation: Invocation) throws {
   var shown: HostVolumeMove.Phase?
+  var shownProblem = ""
   let last: DynamicHostVolume = try invocation.client.watch("/v1/volume/host/\(volume.id)", namespace: volume.namespace)
   {
     (current: DynamicHostVolume) -> DynamicHostVolume? in
@@ -56,6 +57,9 @@ private func follow(_ move: HostVolumeMove, of volume: DynamicHostVolume, _ invo
 
     if shown != phase { invocation.terminal.print("    \(phase.text)") }
     shown = phase
+
+    if shownProblem != current.moveProblem { invocation.terminal.print("    trying again: \(current.moveProblem)") }
+    shownProblem = current.moveProblem
     return nil
   }
 
@@ -86,7 +90,9 @@ extension DynamicHostVolume {
       let command = "serai volume move -cancel \(commandTarget(id.description, in: namespace))"
       rows.append(("To End the Wait", "`\(command)`; a move with -force does not wait"))
     }
-    if !moveProblem.isEmpty { rows.append(("Last Move Failed", moveProblem)) }
+    if !moveProblem.isEmpty {
+      rows.append((move?.phase == .finishing ? "Move Is Held Up" : "Last Move Failed", moveProblem))
+    }
     return rows
   }
 }
