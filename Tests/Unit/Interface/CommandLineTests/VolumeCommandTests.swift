@@ -54,6 +54,13 @@ import Testing
     #expect(outcome.status == 0 && outcome.output.contains(Self.stagingID), "\(outcome)")
   }
 
+  @Test func aDirectoryIsRefusedBeforeAnImportBegins() async throws {
+    let (outcome, agent) = try await FakeAgent.run(["volume", "import", "db", "/"])
+
+    #expect(outcome.status == 1 && outcome.errors.contains("/ is a directory"), "\(outcome)")
+    #expect(agent.asked.isEmpty)
+  }
+
   @Test func aNameWinsOverAnIDThatBeginsWithIt() async throws {
     let id = "11111111-0000-4000-8000-000000000002"
     let answers: [String: [FakeAgent.Answer]] = [

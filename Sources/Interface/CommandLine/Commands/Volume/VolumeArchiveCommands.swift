@@ -44,6 +44,12 @@ let volumeImport = Command(
   let file: String = invocation.arguments[1]
   let input: OpenFile = file == "-" ? OpenFile(try .duplicate(of: STDIN_FILENO)) : OpenFile(try .open(file))
 
+  // An import that has begun and failed would leave the volume unavailable.
+  guard try input.descriptor.status().kind != .directory else {
+    throw CommandFailure(
+      "\(file) is a directory: pipe the output of `tar -C <directory> -c .` in, and give - as the file")
+  }
+
   let session: VolumeArchiveSession = try .init("import", invocation)
   try session.upload(from: input)
   session.finish("Imported", "")
