@@ -154,6 +154,9 @@ extension CatalogInstance {
     (kept.passingWeight, kept.warningWeight, kept.checks) = (details.passingWeight, details.warningWeight, [check])
     (instance.node, instance.service.name, instance.service.tags) = (node.forDNS, service.name, service.tags)
     (instance.service.address, instance.service.port, instance.service.catalog) = (service.address, service.port, kept)
+
+    // A network policy shows an allocation the instances of its own namespace.
+    instance.namespace = namespace
     return instance
   }
 }

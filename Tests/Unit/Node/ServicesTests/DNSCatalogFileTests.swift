@@ -53,6 +53,15 @@ import Testing
     #expect(ports(in: file()) == wanted)
   }
 
+  @Test func anInstanceKeepsItsNamespace() {
+    let topic = CatalogTopic(.service, "web")
+    var saved = parts(["web": 1])
+    saved[topic]?.instances[0].namespace = "shop"
+    file().save(saved)
+
+    #expect(file().load()[topic]?.instances.map(\.namespace) == ["shop"])
+  }
+
   @Test func damageLosesOnlyWhatFollowsIt() throws {
     let writer = file()
     let first = try #require(writer.save(parts(["web": 1])))
