@@ -28,7 +28,7 @@ struct AppliedJobs {
   /// What `-prune` finds beside the folder's jobs.
   struct Leftovers {
     var toPrune: [Leftover] = []
-    /// Running jobs whose name the folder now has only in other regions.
+    /// Running jobs that a run of the folder for another region may still want.
     var inOtherRegions: [Leftover] = []
   }
 
@@ -122,6 +122,7 @@ struct AppliedJobs {
     let listed = variables.filter { $0.path == Self.path }.map(\.namespace)
     let namespaces = Set(listed + kept.map(\.job.identity.namespace))
     let keptByName = Dictionary(grouping: kept, by: \.job.identity)
+    let computedRegions = Set(kept.filter(\.hasComputedRegion).map(\.invocation.settings.region))
 
     var found = Leftovers()
     for namespace in namespaces.sorted() {
@@ -133,7 +134,14 @@ struct AppliedJobs {
         let key = JobIdentity(namespace, id)
         guard let namesakes = keptByName[key] else {
           let failure = "-prune cannot read job \"\(id)\". If its region is gone, remove \"\(item)\" from \(Self.path)"
-          found.toPrune.append(try CommandFailure.wrapping(failure) { try leftover(key, item: item, mark: mark) })
+          let old = try CommandFailure.wrapping(failure) { try leftover(key, item: item, mark: mark) }
+
+          // A folder that computes regions may be applied once for each. Elsewhere the job has no successor yet.
+          if try computedRegions.isEmpty || !runs(old, outside: computedRegions) {
+            found.toPrune.append(old)
+          } else {
+            found.inOtherRegions.append(old)
+          }
           continue
         }
 
@@ -151,6 +159,19 @@ struct AppliedJobs {
 
     found.toPrune.sort { $0.key < $1.key }
     return found
+  }
+
+  /// Whether the job is running, and in none of these regions. Nil stands for the region that `apply` asks.
+  private func runs(_ leftover: Leftover, outside regions: Set<String?>) throws -> Bool {
+    guard let running = leftover.running else { return false }
+
+    // Neither a mark nor a file need name its region, so each region is asked for the job.
+    let scoped = invocation.replacing(["namespace": leftover.key.namespace])
+    for region in regions {
+      let local: Job? = try scoped.asking(region: region).client.optional(Self.jobPath(leftover.key))
+      if let local, running.sharesRegion(with: local) { return false }
+    }
+    return true
   }
 
   /// Reads a marked job in its region.

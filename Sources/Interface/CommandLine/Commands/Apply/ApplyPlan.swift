@@ -88,8 +88,9 @@ struct ApplyPlan {
     }
     for other in inOtherRegions {
       terminal.print(
-        "Job \"\(other.key.id)\" also runs in region \"\(other.running?.region ?? "")\", and is not pruned while the folder "
-          + "has a job of that name. If it is no longer needed there, run `serai job stop \(other.commandTarget)`")
+        "Job \"\(other.key.id)\" also runs in region \"\(other.running?.region ?? "")\", and is not pruned, because the folder "
+          + "may be applied there separately. If it is no longer needed there, run `serai job stop \(other.commandTarget)`"
+      )
     }
     for planned in jobs {
       for note in planned.notes { terminal.print("Job \"\(planned.job.id)\": \(note)") }

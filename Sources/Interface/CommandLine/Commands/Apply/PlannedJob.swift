@@ -1,5 +1,6 @@
 internal import Codec
 internal import Drivers
+internal import HCL
 internal import HTTP
 internal import Model
 internal import Server
@@ -58,6 +59,16 @@ struct PlannedJob {
 
   var isChanged: Bool { plan?.diff?.type != DiffType.none }
   var isNew: Bool { current == nil || current?.stop == true }
+
+  /// Whether the file gives `region` as an expression, so that another run of the folder may put the job in another region.
+  var hasComputedRegion: Bool {
+    let submission = entry.value.submission
+    guard submission.format != "json" else { return false }
+
+    let body = HCLParser.parse(SourceFile(name: entry.path, text: submission.source)).result
+    let regions = body.blocks("job").compactMap { $0.body.attribute("region") }
+    return regions.contains { $0.expression.literalString == nil }
+  }
 
   /// Whether other jobs would keep it from starting. A stage that waits for the job's own groups does not count.
   var isHeldByOtherJobs: Bool {
