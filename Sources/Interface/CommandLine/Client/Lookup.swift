@@ -91,3 +91,28 @@ extension APIClient {
     return text.lowercased()
   }
 }
+
+extension Invocation {
+  /// The job that `prefix` means, for a command that changes it. Whoever names a job that is gone may mean none of those that
+  /// begin like it, so a terminal is asked unless -yes is given, and a script is told.
+  /// - Parameter scriptsNeedYes: refuses a script's prefix without -yes.
+  func jobToChange(prefix: String, scriptsNeedYes: Bool = false) throws -> (id: String, namespace: String) {
+    let job = try client.jobIdentity(prefix: prefix)
+    if job.id == prefix { return job }
+
+    let missing = "No job \"\(prefix)\" found"
+    let action = command.path.joined(separator: " ")
+    if terminal.isInteractive, !has("yes") {
+      guard confirm("\(missing). Run `\(action)` on \"\(job.id)\"? [y/N] ", terminal) else {
+        throw CommandFailure("Job \"\(job.id)\" is unchanged")
+      }
+      return job
+    }
+
+    if scriptsNeedYes, !has("yes") {
+      throw CommandFailure("\(missing); to run `\(action)` on \"\(job.id)\", give its whole id, or -yes")
+    }
+    terminal.printError("Warning: no job \"\(prefix)\" found; using \"\(job.id)\", whose ID begins with it")
+    return job
+  }
+}

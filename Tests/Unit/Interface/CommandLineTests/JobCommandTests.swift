@@ -31,6 +31,21 @@ import Testing
     ]
   }
 
+  @Test(arguments: [
+    "scale JOB example 0", "restart JOB", "revert JOB 1", "start JOB", "eval JOB", "promote JOB", "dispatch JOB",
+    "periodic force JOB", "tag apply -name a JOB", "tag unset -name a JOB", "recover-disk JOB ef92", "stop -yes JOB",
+    "action -job JOB flush",
+  ])
+  func aScriptIsToldWhichJobItsPrefixChanges(_ line: String) async throws {
+    for argument in ["hel", "hello"] {
+      let words = line.split(separator: " ").map { $0 == "JOB" ? argument : String($0) }
+      let (outcome, agent) = try await FakeAgent.run(["job"] + words, ["GET /v1/jobs": [.init(Canned.jobs)]])
+
+      #expect(outcome.errors.contains("found; using \"hello\"") == (argument == "hel"), "\(outcome)")
+      #expect(agent.asked.contains { $0.contains("/v1/job/hello") }, "\(outcome)")
+    }
+  }
+
   @Test func runFollowsTheEvaluationAndTheDeployment() async throws {
     let (outcome, agent) = try await withFile(Canned.jobspec) { path in
       try await FakeAgent.run(

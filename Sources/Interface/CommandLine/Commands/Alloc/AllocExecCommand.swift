@@ -47,7 +47,7 @@ let jobAction = Command(
   guard let prefix = parsed.value("job") else { throw UsageError("name the job that has the action with -job") }
   let settings = try SessionSettings(invocation)
   let client = invocation.client
-  let identity = try client.jobIdentity(prefix: prefix)
+  let identity = try invocation.jobToChange(prefix: prefix)
   let path = "/v1/job/\(identity.id.pathEncoded)"
   let allocation: Allocation
   if let id = parsed.value("alloc") {

@@ -157,7 +157,7 @@ let jobPromote = Command(
     detachFlag, verboseFlag,
   ], completes: .jobs
 ) { invocation in
-  let identity = try invocation.client.jobIdentity(prefix: try invocation.onlyArgument())
+  let identity = try invocation.jobToChange(prefix: try invocation.onlyArgument())
   if invocation.has("templates") {
     var request: DeploymentPromoteRequest = DeploymentPromoteRequest()
     request.groups = invocation.parsed.all("group")

@@ -12,7 +12,7 @@ let jobRecoverDisk: Command = .init(
   flags: [], completes: .jobs
 ) { invocation in
   try invocation.expectArguments(2...2)
-  let job = try invocation.client.jobIdentity(prefix: invocation.arguments[0])
+  let job = try invocation.jobToChange(prefix: invocation.arguments[0])
   let prefix = invocation.arguments[1]
 
   let copies = try invocation.client.rescuedDisks(ofJob: job.id, namespace: job.namespace).filter {

@@ -39,7 +39,7 @@ let jobRestart = Command(
     throw UsageError("-on-error is \"ask\" or \"fail\", not \"\(action)\"")
   }
   if invocation.has("all-tasks"), !tasks.isEmpty { throw UsageError("give one of -task and -all-tasks") }
-  let identity = try client.jobIdentity(prefix: try invocation.onlyArgument())
+  let identity = try invocation.jobToChange(prefix: try invocation.onlyArgument())
   let groups = invocation.parsed.all("group")
   let all: [AllocationListStub] = try client.get(
     "/v1/job/\(identity.id.pathEncoded)/allocations", namespace: identity.namespace)

@@ -343,21 +343,12 @@ let jobStop = Command(
   for prefix in invocation.arguments {
     let identity: (id: String, namespace: String)
     do {
-      identity = try client.jobIdentity(prefix: prefix)
-      // A script may name a job that is gone, and mean none of those that begin like it.
-      guard identity.id == prefix || invocation.has("yes") || invocation.terminal.isInteractive else {
-        throw CommandFailure("No job \"\(prefix)\" found; to stop \"\(identity.id)\", give its whole id, or -yes")
-      }
+      identity = try invocation.jobToChange(prefix: prefix, scriptsNeedYes: true)
     } catch let failure as CommandFailure {
       // The others are stopped all the same.
       invocation.terminal.printError(failure.description)
       status = 1
       continue
-    }
-    if identity.id != prefix, !invocation.has("yes") {
-      guard confirm("Are you sure you want to stop job \"\(identity.id)\"? [y/N] ", invocation.terminal) else {
-        continue
-      }
     }
     var query = ["purge": invocation.has("purge") ? "true" : "false"]
     if invocation.has("global") { query["global"] = "true" }
@@ -382,7 +373,7 @@ let jobStart = Command(
   flags: [detachFlag, verboseFlag], completes: .jobs
 ) { invocation in
   let client = invocation.client
-  let identity = try client.jobIdentity(prefix: try invocation.onlyArgument())
+  let identity = try invocation.jobToChange(prefix: try invocation.onlyArgument())
   let path = "/v1/job/\(identity.id.pathEncoded)"
   var job: Job = try client.get(path, namespace: identity.namespace)
   guard job.stop == true else {
@@ -419,7 +410,7 @@ let jobEval = Command(
     detachFlag, verboseFlag,
   ], completes: .jobs
 ) { invocation in
-  let identity = try invocation.client.jobIdentity(prefix: try invocation.onlyArgument())
+  let identity = try invocation.jobToChange(prefix: try invocation.onlyArgument())
   var request = JobEvaluateRequest()
   request.jobID = identity.id
   request.evalOptions.forceReschedule = invocation.has("force-reschedule")

@@ -15,7 +15,7 @@ let jobScale = Command(
 ) { invocation in
   try invocation.expectArguments(2...3)
   let client = invocation.client
-  let identity = try client.jobIdentity(prefix: invocation.arguments[0])
+  let identity = try invocation.jobToChange(prefix: invocation.arguments[0])
   guard let text = invocation.arguments.last, let count = Int64(text), count >= 0 else {
     throw UsageError("a count is a whole number, not \"\(invocation.arguments.last ?? "")\"")
   }
