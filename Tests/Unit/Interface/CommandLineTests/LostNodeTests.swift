@@ -64,4 +64,24 @@ import Testing
     #expect(outcome.status == 0 && outcome.output.contains(expected), "\(outcome)")
     #expect(outcome.output.contains("is disconnected, and cannot report"))
   }
+
+  /// - Parameter looks: how often the command still finds the drain under way.
+  @Test(arguments: [("disconnected", 0, 1), ("disconnected", 1, 1), ("ready", 0, 0)])
+  func aDrainThatGaveUpOnItsNodeIsNoSuccess(_ nodeStatus: String, _ looks: Int, _ status: Int32) async throws {
+    let path = "GET /v1/node/\(Canned.node)"
+    let draining = #"{"ID": "\#(Canned.node)", "Status": "disconnected", "DrainStrategy": {"Deadline": 1}}"#
+    let ended = """
+      {"ID": "\(Canned.node)", "Status": "\(nodeStatus)", "SchedulingEligibility": "ineligible",
+       "LastDrain": {"Status": "canceled"}}
+      """
+    let states = Array(repeating: draining, count: looks) + [ended]
+    let answers: [String: [FakeAgent.Answer]] = [
+      "GET /v1/nodes": [.init("[\(states[0])]")], path: states.map { FakeAgent.Answer($0) },
+      path + "/allocations": ["[]"],
+    ]
+
+    let outcome = try await FakeAgent.run(["node", "drain", "-monitor", "0959"], answers).outcome
+    #expect(outcome.status == status, "\(outcome)")
+    #expect(outcome.output.contains("its tasks may run until") == (status == 1), "\(outcome)")
+  }
 }

@@ -43,11 +43,14 @@ let nodeDrain = Command(
     guard node.drainStrategy != nil else {
       invocation.terminal.print("No drain strategy set")
 
-      // Unless the last drain has left migrating data behind.
+      // Unless the last drain has left migrating data behind, or has given up on a disconnected node.
       guard node.lastDrain?.status == .canceled, node.schedulingEligibility == .ineligible else { return 0 }
       let left = client.data(onNode: node.id).filter(\.migrates)
       for line in DrainDataReport.remains(left) { invocation.terminal.print("\(line)") }
-      return left.isEmpty ? 0 : 1
+      guard node.status == .disconnected else { return left.isEmpty ? 0 : 1 }
+
+      invocation.terminal.print("\(cutOffWarning(about: node))")
+      return 1
     }
     return try DrainMonitor(invocation, node).follow(from: [])
   }
@@ -205,6 +208,8 @@ private struct DrainMonitor {
         return 0
       }
       say("Node \"\(node.id)\" drain was cancelled")
+      // A forced drain may have ended before the first look.
+      if current.status == .disconnected { say(cutOffWarning(about: current)) }
       if left.isEmpty { DrainDataReport.remains(client.data(onNode: node.id)).forEach(say) }
       return 1
     }
@@ -219,10 +224,7 @@ private struct DrainMonitor {
 
   /// What a complete drain has left running. Allocations also end by being lost, which stops no process.
   private func conclusion(on current: Node, _ allocations: [Allocation]) -> String {
-    if current.status == .down || current.status == .disconnected {
-      return "Warning: node \"\(node.id)\" is \(current.status.rawValue). "
-        + "If it is only cut off, its tasks may run until it reaches a server again."
-    }
+    if current.status == .down || current.status == .disconnected { return cutOffWarning(about: current) }
 
     let hasSystemJobs = allocations.contains { !$0.clientStatus.isTerminal && $0.job?.type == .system }
     return "All allocations on node \"\(node.id)\" have stopped" + (hasSystemJobs ? ", except for system jobs." : ".")
@@ -257,4 +259,10 @@ private struct DrainMonitor {
       }
     }
   }
+}
+
+/// For a node that is down or disconnected, which the servers cannot tell from one that is switched off.
+private func cutOffWarning(about node: Node) -> String {
+  "Warning: node \"\(node.id)\" is \(node.status.rawValue). "
+    + "If it is only cut off, its tasks may run until it reaches a server again."
 }
