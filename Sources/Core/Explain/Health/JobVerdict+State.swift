@@ -49,11 +49,23 @@ extension JobVerdict {
 
     // A drain or an update may have moved the instance meanwhile. That is no failure.
     while allocation.isServerTerminal, allocation.clientStatus != .failed,
-      let next = state.allocation(allocation.nextAllocation)?.value, next.createIndex > allocation.createIndex
+      let next = Self.successor(of: allocation, state), next.createIndex > allocation.createIndex
     {
       allocation = next
     }
     self.init(of: allocation, state, now: now)
+  }
+
+  /// The allocation that has taken over the instance of a stopped one.
+  private static func successor(of old: StoredAllocation, _ state: StateReader) -> StoredAllocation? {
+    if let next = state.allocation(old.nextAllocation) { return next.value }
+    guard old.job.value.type == .service else { return nil }
+
+    // A promoted canary takes over by its name. It was placed beside the old allocation, which does not point to it.
+    let namesakes = state.allocations(ofJob: old.jobKey).map(\.value).filter {
+      $0.name == old.name && !$0.isStandby && $0.deploymentStatus?.canary != true
+    }
+    return namesakes.max { $0.createIndex < $1.createIndex }
   }
 
   fileprivate init(of allocation: StoredAllocation, _ state: StateReader, now: Timestamp) {

@@ -93,6 +93,29 @@ import Testing
     #expect(outcome(in: JobKey("other", "web")) == .failed)
   }
 
+  @Test func aPromotedCanaryIsJudgedInPlaceOfTheAllocationThatItReplaced() throws {
+    var web = try deployed(ServingCluster.job("a", count: 1), nodes: 3)
+    let old = web.live[0]
+    func verdict() -> JobVerdict {
+      JobVerdict(ofAllocation: old.id, ofJob: Self.key, web.cluster.reader, now: web.cluster.now)
+    }
+
+    try web.run(ServingCluster.job("b", count: 1) { $0.update?.canary = 1 })
+    try web.settle()
+    #expect(verdict().allocID == old.id)
+
+    var promotion = DeploymentPromotion()
+    promotion.deployment = try #require(web.cluster.deployment("web")).id
+    try web.cluster.apply(.deploymentPromotion(promotion))
+    try web.settle()
+    try web.cluster.setDeployment(of: "web", .successful)
+    try #require(web.releases == ["b"])
+    #expect(verdict().outcome == .succeeded && verdict().allocID == web.live[0].id)
+
+    try web.report(web.live[0], passes: false)
+    #expect(verdict().outcome == .failed)
+  }
+
   @Test func aDependencyIsWaitedForOnlyWhileItIsOnItsWay() throws {
     var web = try deployed(ServingCluster.job("a"))
     var prerequisite = Prerequisite()

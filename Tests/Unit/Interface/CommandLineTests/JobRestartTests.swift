@@ -39,10 +39,12 @@ import Testing
     #expect(outcome.status == 0 && outcome.errors == "", "\(outcome)")
   }
 
-  @Test func anAllocationThatWasReplacedMeanwhileIsSkipped() async throws {
-    let (outcome, asked) = try await restart(
-      [], [Self.allocation(restarts: 0, desired: "stop", next: Identifier(high: 1, low: 1))])
-    #expect(outcome.status == 0 && outcome.output.contains("has been replaced meanwhile"), "\(outcome)")
+  /// An allocation that a promoted canary has replaced names no successor.
+  @Test(arguments: [true, false])
+  func anAllocationThatWasReplacedMeanwhileIsSkipped(namesSuccessor: Bool) async throws {
+    let next: Identifier = namesSuccessor ? Identifier(high: 1, low: 1) : .none
+    let (outcome, asked) = try await restart([], [Self.allocation(restarts: 0, desired: "stop", next: next)])
+    #expect(outcome.status == 0 && outcome.output.contains("has been stopped meanwhile"), "\(outcome)")
     #expect(!asked.contains { $0.hasPrefix("PUT /v1/client/") })
   }
 

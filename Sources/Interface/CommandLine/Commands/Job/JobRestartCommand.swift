@@ -296,8 +296,9 @@ private struct RestartRun {
 
     // The list is as old as the command. Tasks may have restarted since, and a drain or an update may have replaced them.
     let current: Allocation = try client.get("/v1/allocation/\(allocation.id)", namespace: allocation.namespace)
-    if current.desiredStatus != .run, !current.nextAllocation.isNone {
-      line("Skipping \(what), which has been replaced meanwhile")
+    if current.desiredStatus != .run {
+      // The verdict finds its replacement, or fails for lack of one.
+      line("Skipping \(what), which has been stopped meanwhile")
       return .restartedInPlace([:])
     }
 
