@@ -54,13 +54,19 @@ package struct AllocationDirectory: Sendable {
     let shared = try root.ensureDirectory("alloc", permissions: 0o777)
     try shared.setPermissions(0o777)
     if !shared.has("logs") { LogFiles.markAsNew(try shared.ensureDirectory("logs")) }
-    for name in ["data", "logs", "tmp"] {
-      try Self.ensureOwn(name, in: shared, permissions: name == "data" ? 0o777 : 0o1777)
-    }
+    if !Self.hasPrivateData(shared) { try Self.ensureOwn("data", in: shared, permissions: 0o777) }
+    for name in ["logs", "tmp"] { try Self.ensureOwn(name, in: shared, permissions: 0o1777) }
     // A task without isolation may have put something else there.
     if let logs = try? shared.open(beneath: "logs", [.readOnly, .directory, .noFollow]) { try disk.keepLogs(in: logs) }
     let layers = try root.ensureDirectory(Self.layersName, permissions: 0o700)
     try layers.setPermissions(0o700)
+  }
+
+  /// Whether a task's user owns `alloc/data` and has closed it to others. PostgreSQL does not start on it otherwise.
+  private static func hasPrivateData(_ shared: borrowing FileDescriptor) -> Bool {
+    // It is missing in a new allocation.
+    guard let status = try? shared.status(of: "data") else { return false }
+    return status.uid != geteuid() && status.permissions & UInt32(S_IRWXO) == 0
   }
 
   /// Makes sure that a task's directories are there with their modes.

@@ -59,6 +59,19 @@ import Testing
     }
   }
 
+  @Test(
+    .enabled(if: geteuid() == 0, "needs root"),
+    arguments: [(999, 0o700, 0o700), (999, 0o750, 0o750), (999, 0o755, 0o777), (0, 0o700, 0o777)] as [(UInt32, UInt32, UInt32)])
+  func sharedDataThatItsOwnerHasClosedStaysClosed(owner: UInt32, mode: UInt32, expected: UInt32) throws {
+    try withDirectory { directory in
+      let data = directory.path + "/alloc/data"
+      try #require(chown(data, owner, owner) == 0 && chmod(data, mode) == 0)
+
+      try directory.ensure()
+      #expect(try FileStatus.of(data).permissions == expected)
+    }
+  }
+
   /// A link or pipe in the place of a shared directory is the task's own affair: its siblings start all the same.
   @Test func whatTasksPutInThePlaceOfADirectoryIsLeftAlone() throws {
     try withDirectory { directory in
