@@ -106,7 +106,7 @@ struct IncomingTree {
   private func requireWithinLimit(_ bytes: Int64) throws(ClientError) {
     guard bytes > limit else { return }
     throw ClientError(
-      .invalid, "the data has more than the \(limit >> 20) MiB that ephemeral_disk allows: raise its size")
+      .invalid, "the data has more than \(limit >> 20) MiB, and does not fit its ephemeral_disk: raise its size")
   }
 }
 
