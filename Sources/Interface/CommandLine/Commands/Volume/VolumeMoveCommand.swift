@@ -58,8 +58,10 @@ private func follow(_ move: HostVolumeMove, of volume: DynamicHostVolume, _ invo
     if shown != phase { invocation.terminal.print("    \(phase.text)") }
     shown = phase
 
-    if shownProblem != current.moveProblem { invocation.terminal.print("    trying again: \(current.moveProblem)") }
-    shownProblem = current.moveProblem
+    if !current.moveProblem.isEmpty, shownProblem != current.moveProblem {
+      invocation.terminal.print("    trying again: \(current.moveProblem)")
+      shownProblem = current.moveProblem
+    }
     return nil
   }
 
