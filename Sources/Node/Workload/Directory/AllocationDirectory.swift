@@ -136,6 +136,9 @@ package struct AllocationDirectory: Sendable {
       return try copyData(from: old, places: places)
     }
 
+    // A link cannot be renamed onto a directory. If that has files, it stays and the rename says so.
+    if old.isDataALink { try? to.remove("alloc/data", directory: true) }
+
     for (done, place) in places.enumerated() {
       do throws(SystemError) {
         try Self.move(place, from: from, to: to)
@@ -145,6 +148,9 @@ package struct AllocationDirectory: Sendable {
       }
     }
   }
+
+  /// Whether a task has replaced `alloc/data` with a symbolic link.
+  var isDataALink: Bool { (try? FileStatus.of(path + "/alloc/data", followLink: false))?.kind == .symbolicLink }
 
   /// Durable when it returns.
   private static func move(_ place: String, from old: borrowing FileDescriptor, to new: borrowing FileDescriptor)

@@ -37,6 +37,10 @@ extension AllocationDirectory {
   package func returnPreparedFiles() throws(SystemError) {
     if Files.exists(aside) { try Files.rename(aside, to: returning) }
     guard Files.exists(returning) else { return }
+
+    // The link gives way only to artifacts. If there are any, this fails.
+    if isDataALink { _ = rmdir(returning + "/alloc/data") }
+
     let flags: OpenFlags = [.readOnly, .directory, .noFollow]
     try Self.merge(try FileDescriptor.open(returning, flags), into: try FileDescriptor.open(path, flags), depth: 0)
     try Files.removeTree(returning)

@@ -61,7 +61,8 @@ import Testing
 
   @Test(
     .enabled(if: geteuid() == 0, "needs root"),
-    arguments: [(999, 0o700, 0o700), (999, 0o750, 0o750), (999, 0o755, 0o777), (0, 0o700, 0o777)] as [(UInt32, UInt32, UInt32)])
+    arguments: [(999, 0o700, 0o700), (999, 0o750, 0o750), (999, 0o755, 0o777), (0, 0o700, 0o777)]
+      as [(UInt32, UInt32, UInt32)])
   func sharedDataThatItsOwnerHasClosedStaysClosed(owner: UInt32, mode: UInt32, expected: UInt32) throws {
     try withDirectory { directory in
       let data = directory.path + "/alloc/data"
@@ -85,6 +86,22 @@ import Testing
       try directory.ensure(task: "t", owner: (geteuid(), getegid()))
       #expect(try shared.readSymbolicLink("data") == "/etc" && shared.status(of: "tmp").kind == .fifo)
       #expect(try FileStatus.of("/etc").permissions == before.permissions)
+    }
+  }
+
+  @Test(arguments: [false, true]) func aLinkAsSharedDataIsHandedOnUnlessArtifactsGoThere(hasArtifact: Bool) throws {
+    try withDirectory { old in
+      try Files.removeTree(old.path + "/alloc/data")
+      try FileDescriptor.open(old.path + "/alloc", [.directory]).makeSymbolicLink("data", to: "../local")
+
+      let new = AllocationDirectory(old.path + "-next")
+      try new.ensure()
+      if hasArtifact { try Files.replace(new.path + "/alloc/data/artifact", with: []) }
+
+      try new.succeed(old, tasks: ["t"])
+      try new.returnPreparedFiles()
+      #expect(new.isDataALink == !hasArtifact)
+      #expect(Files.exists(new.path + "/alloc/data/artifact") == hasArtifact)
     }
   }
 
