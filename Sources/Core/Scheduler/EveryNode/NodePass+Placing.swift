@@ -73,7 +73,7 @@ extension NodePass {
         continue
       }
       // Only now: where the present version doesn't suit, an earlier one would be stopped again.
-      if !isNewCanary, let earlier = earlierVersion(for: slot, columns) {
+      if !isNewCanary, let earlier = earlierVersion(for: slot, step, columns) {
         others[earlier.version ?? 0, default: (earlier, [])].slots.append(slot)
         continue
       }
@@ -87,10 +87,11 @@ extension NodePass {
     for (_, other) in others.sorted(by: { $0.key < $1.key }) { resume(other.spec, on: other.slots, &plan, &random) }
   }
 
-  /// Nil if the node gets the current version. A deployment that runs tries its own allocations again.
-  private func earlierVersion(for slot: Int, _ columns: NodeColumns) -> Job? {
+  /// Nil if the node gets the current version. A deployment that runs tries its own allocations again, but adds no canary
+  /// beyond its number: draining one node after the other would otherwise promote the version.
+  private func earlierVersion(for slot: Int, _ step: SystemRollout.Step, _ columns: NodeColumns) -> Job? {
     let last: StoredAllocation? = before[slot]?.value
-    if last?.runs(job) == true, rollout?.isHalted != true { return nil }
+    if let last, last.runs(job), rollout?.isHalted != true, !step.hasMadeUp(for: last) { return nil }
 
     let instance = Instance(group: group.name, index: nameIndex, node: columns.ids[slot])
     return versions?.choice(for: instance, after: last).version?.value

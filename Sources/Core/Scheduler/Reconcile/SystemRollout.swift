@@ -64,6 +64,8 @@ struct SystemRollout {
     var areCanaries = false
     /// How many canaries the version has to prove itself on in all; 0 for none.
     var canaries = 0
+    /// How many canaries are placed and have not ended.
+    var liveCanaries: Int = 0
     /// Whether an allocation of this version is unhealthy, so that nothing else is put at risk.
     var isInDoubt: Bool = false
     /// No further node begins before this.
@@ -72,6 +74,11 @@ struct SystemRollout {
     /// A canary's replacement is a canary too: there may be no other node left on which to earn the promotion.
     func needsCanary(after predecessor: StoredAllocation?) -> Bool {
       canaries > 0 && predecessor?.deploymentStatus?.canary == true
+    }
+
+    /// Whether this canary was stopped, as by a drain, and another node has taken its part.
+    func hasMadeUp(for predecessor: StoredAllocation) -> Bool {
+      needsCanary(after: predecessor) && predecessor.isServerTerminal && liveCanaries >= canaries
     }
   }
 
@@ -89,6 +96,8 @@ struct SystemRollout {
       step.canaries = state.map { max($0.desiredCanaries, 0) } ?? min(max((nodes * percentage + 99) / 100, 1), outdated)
     }
 
+    step.liveCanaries = current.count { !$0.isTerminal && $0.deploymentStatus?.canary == true }
+
     // One that has been replaced is its replacement's to make good.
     step.isInDoubt =
       isDeployed && current.contains { $0.deploymentStatus?.healthy == false && $0.nextAllocation.isNone }
@@ -96,8 +105,7 @@ struct SystemRollout {
 
     step.replacements = outdated
     if step.canaries > 0 {
-      let placed = current.count { !$0.isTerminal && $0.deploymentStatus?.canary == true }
-      step.replacements = max(step.canaries - placed, 0)
+      step.replacements = max(step.canaries - step.liveCanaries, 0)
       step.areCanaries = true
     }
 

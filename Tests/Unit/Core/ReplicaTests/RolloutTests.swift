@@ -60,6 +60,30 @@ import Testing
     #expect(cluster.deployment("web")?.status == .successful)
   }
 
+  @Test func drainsDoNotSpreadASystemJobsCanary() throws {
+    var cluster = PlayedCluster.batch(nodes: 3)
+    var file = Jobfile(id: "web", type: "system", group: "update { canary = 30 }")
+    try cluster.submit(file)
+    cluster.run(for: .minutes(2))
+
+    file.task = "env { V = 2 }"
+    try cluster.submit(file)
+    cluster.run(for: .minutes(2))
+
+    for _ in 1...2 {
+      var drain = NodeDrainUpdate()
+      drain.node = try #require(new(cluster).first).nodeID
+      drain.strategy = DrainStrategy()
+      cluster.propose(.nodeDrainUpdate(drain))
+      cluster.run(for: .minutes(2))
+
+      (drain.strategy, drain.markEligible, drain.evaluations) = (nil, true, cluster.systemEvaluations())
+      cluster.propose(.nodeDrainUpdate(drain))
+      cluster.run(for: .minutes(2))
+      #expect(cluster.running("web").compactMap(\.job.value.version).sorted() == [0, 0, 1])
+    }
+  }
+
   enum Absence: CaseIterable { case lost, disconnected, drained }
 
   @Test(arguments: Absence.allCases)
