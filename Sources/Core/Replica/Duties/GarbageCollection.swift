@@ -102,6 +102,10 @@ struct GarbageCollection {
       let type = job.spec.value.type
       guard job.status == .dead, job.isStopped || type == .batch || type == .sysbatch else { continue }
       if evidence.includes(key) || job.versions.contains(where: { $0.tag != nil }) { continue }
+
+      // Its claims would end with it, and its instances would start on each other's volumes when it is run again.
+      if type == .service, !state.hostVolumeClaims(of: key).isEmpty { continue }
+
       let evaluations = state.evaluations(ofJob: key)
       let allocations = state.allocations(ofJob: key)
       // It has been dead since its last allocation ended; evaluations that find nothing to do come later, too.
