@@ -192,7 +192,7 @@ public final class Membership: Sendable {
     guard failed.isEmpty else {
       return
         "failed servers would miss the change and be locked out (\(failed.joined(separator: ", "))): bring them back, "
-        + "or run `serai server force-leave` for those that are gone"
+        + "or run `serai server force-leave <name>` for each that is gone"
     }
 
     let rings = await keyRing(.list)
@@ -203,10 +203,10 @@ public final class Membership: Sendable {
     switch operation {
     case .use(let key) where rings.keys[key, default: 0] < rings.members:
       return "the key is not installed on all servers, only on \(rings.keys[key, default: 0]) of \(rings.members): "
-        + "run `serai operator gossip keyring install` first"
+        + "run `serai operator gossip keyring install <key>` first"
     case .remove(let key) where rings.primaryKeys[key] != nil:
       return "the key is the primary one on \(rings.primaryKeys[key, default: 0]) of \(rings.members) servers: "
-        + "run `serai operator gossip keyring use` with another key first"
+        + "run `serai operator gossip keyring use <key>` with another key first"
     default: return nil
     }
   }

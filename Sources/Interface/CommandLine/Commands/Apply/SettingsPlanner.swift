@@ -139,7 +139,7 @@ struct SettingsPlanner {
       throw CommandFailure(
         "volume \"\(other.name)\" has moved to node \(other.nodeID), and this file would create an empty one "
           + "on node \(volume.nodeID): remove node_id, or name the new node. "
-          + "To get a second volume of that name, run `serai volume create` once")
+          + "To get a second volume of that name, run `serai volume create <file>` once")
     }
     return nil
   }
