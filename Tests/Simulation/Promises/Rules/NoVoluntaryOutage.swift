@@ -197,13 +197,16 @@ extension ClusterHistory {
       .noRoomForOverlap, if: ClusterShape.rack(of: new.first.node) == ClusterShape.rack(of: old.first.node))
   }
 
-  /// Whether its replacement served at the order, and a later order stopped the replacement sooner. That order is judged on its own.
+  /// Whether its replacement served at the order, and an update then stopped the replacement sooner. That stop is judged on its own.
   private func wasOvertaken(_ old: AllocationLife, orderedToStopAt ordered: Milliseconds) -> Bool {
     runs.contains { run in
       guard let new = allocation(of: run), new !== old, new.job.id == old.job.id, new.first.group == old.first.group,
-        new.first.index == old.first.index, let replacementOrdered = auditedStops[new.first.id]?.first
+        new.first.index == old.first.index, let replacementOrdered = auditedStops[new.first.id]?.first,
+        let job = views(from: replacementOrdered, to: replacementOrdered).last?.job(new.job.id)
       else { return false }
-      return replacementOrdered > ordered && run.served(from: ordered, to: ordered)
+
+      let isUpdated = job.version > new.last.version
+      return isUpdated && replacementOrdered >= ordered && run.served(from: ordered, to: ordered)
     }
   }
 
