@@ -25,7 +25,10 @@ extension Rollout {
       return last.isDown(state) && (runsProvenTasks(last, state) || last.hasNeverServedOnNewNode(state))
     }
 
-    leftOutNodes = Self.nodes(of: down, among: instances, state).sorted()
+    // Stopping a failed allocation, as for a constraint that the next version takes back, has not mended its node.
+    let vacated = leftOutBefore.subtracting(instances.map(\.nodeID)).filter { state.node($0) != nil }
+
+    leftOutNodes = Self.nodes(of: down, among: instances, state).union(vacated).sorted()
   }
 
   /// A node that recovers before it is replaced loses something by the candidate, so it counts from then on. So does a node on which
