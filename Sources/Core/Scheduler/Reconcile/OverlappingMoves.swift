@@ -25,7 +25,10 @@ extension GroupReconciler {
       let mayOverlap: Bool = job.allowsOverlap(of: old.allocation.value, withVersion: new?.job.value.version)
       let hasFailed: Bool = new.map { $0.clientStatus == .failed || $0.deploymentStatus?.healthy == false } ?? false
 
-      if availability?.isAvailable == true || old.allocation.value.desiredTransition.prepare != true {
+      // A copy that tries a template value may yet fail with it, or be restarted to take it back.
+      let hasTakenOver: Bool = availability?.isAvailable == true && new?.hasTemplateTurn == false
+
+      if hasTakenOver || old.allocation.value.desiredTransition.prepare != true {
         decision.stops.append((old.allocation, .migrating))
       } else if !mayOverlap, availability?.mayServe != true {
         // It has only stood in while the old one was disconnected. Now it may be waiting for that one's disk, or be
