@@ -31,7 +31,10 @@ extension NodePass {
     let inUse = before.filter { slot, last in
       !last.value.isTerminal && plan.columns.nodes[slot]?.value.schedulingEligibility == .eligible
     }
-    let nodes = selection.slots(plan.columns).map(Int.init) + inUse.keys
+
+    // Under `distinct_property`, the nodes that were down may take the only place that a free node could have.
+    let sharesPlaces = !GroupRequirement(job: job, group: group).distinctProperties.isEmpty
+    let nodes = (sharesPlaces ? [] : selection.slots(plan.columns).map(Int.init)) + inUse.keys
     let hasOtherNode = nodes.contains { !down.contains($0) && suits($0, plan.columns) }
     if hasOtherNode { leftOut = down }
   }

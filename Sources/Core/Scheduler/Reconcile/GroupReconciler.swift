@@ -94,7 +94,9 @@ struct GroupReconciler {
     keepOneCopyOfEachInstance(&kept, into: &decision)
     let needsCanaries = needsCanaries(kept + lastCopies)
     if !needsCanaries { stopRemovedIndexes(&kept, into: &decision) }
-    reduce(&kept, to: wantedCount(needsCanaries: needsCanaries) - omitted, into: &decision)
+    let wanted = wantedCount(needsCanaries: needsCanaries) - omitted
+    reduce(&kept, to: wanted, into: &decision)
+    if kept.count >= wanted { stopSurplus(lastCopies, into: &decision) }
     keepOneCopyOfEachCanary(&canaries, into: &decision)
     let versions = isHalted || needsCanaries ? restoredVersions : nil
     assert(versions == nil || scope == nil)

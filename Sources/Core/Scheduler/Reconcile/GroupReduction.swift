@@ -66,6 +66,11 @@ extension GroupReconciler {
     kept = kept.indices.filter { !remove.contains($0) }.map { kept[$0] }
   }
 
+  /// Stops the old copies of moves whose instances a lower count has removed. No new copy will come to end these moves.
+  func stopSurplus(_ lastCopies: [Kept], into decision: inout GroupDecision) {
+    for copy in lastCopies { stopAsSurplus(copy, into: &decision) }
+  }
+
   private func stopAsSurplus(_ item: Kept, into decision: inout GroupDecision) {
     switch item.kind {
     case .lost(let reason): decision.stops.append((item.allocation, reason))
