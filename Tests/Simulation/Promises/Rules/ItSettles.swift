@@ -479,7 +479,11 @@ private struct JobGoal {
       guard let then = $0.job(job.id), then.deployment?.unpromotedGroups.contains(allocation.group) != true else {
         return false
       }
-      return then.count(of: allocation.group) <= allocation.index
+
+      // A lower count removes a failed instance before the highest index.
+      let others: Set<Int> = Set(then.live(of: allocation.group).filter { !$0.isCanary }.map(\.index))
+      let isFull: Bool = !others.contains(allocation.index) && others.count >= then.count(of: allocation.group)
+      return then.count(of: allocation.group) <= allocation.index || isFull
     }
   }
 

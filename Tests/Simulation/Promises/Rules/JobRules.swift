@@ -127,6 +127,12 @@ extension ClusterHistory {
       let isChanged: Bool = views(from: failed.endedAt, to: time).contains {
         $0.job(old.job.id)?.version != new.job.version
       }
+      // A later version has run the instance meanwhile, and it is that allocation which is replaced now.
+      let wasUpdated: Bool = new.job.allocations(of: new.first.group).contains { between in
+        between.index == new.first.index && between.version > old.last.version && !between.isCanary
+          && !between.isStandby && between.createIndex < new.first.createIndex
+          && allocation(between.id).map { $0.placedBy > failed.endedAt } == true
+      }
       let hasLostMember: Bool =
         shape.isGang
         && new.job.allocations.contains { member in
@@ -155,7 +161,8 @@ extension ClusterHistory {
       }
       if excuses(.nodeLost, if: replacesLostCopy) || excuses(.forcedMove, if: replacesStoppedCopy) { return nil }
       if excuses(.checkpoint, if: resumesOriginal) || excuses(.alreadyMoving, if: wasMoving) { return nil }
-      if excuses(.newVersion, if: hasNewValue || isChanged) || excuses(.gangBroken, if: hasLostMember) { return nil }
+      if excuses(.newVersion, if: hasNewValue || isChanged || wasUpdated) { return nil }
+      if excuses(.gangBroken, if: hasLostMember) { return nil }
 
       let isRequested: Bool = steps([.forceReschedule], from: failed.endedAt, to: time).contains {
         $0.job == old.job.id

@@ -52,6 +52,9 @@ extension ClusterHistory {
 
     let statuses = views(from: time - 1, to: time).map { $0.job(standby.job.id)?.deployment?.status }
     guard statuses.first == "running", statuses.last == "failed" else { return nil }
+
+    // A node that was silent for that long reports the failure of a standby whose deployment had run out of time.
+    guard time < standby.placedAfter + JobShape.progressDeadline else { return nil }
     return Violation(.nodeBlocksUpdate, at: time, "\(standby) fails its deployment, but fits on node \(other)")
   }
 

@@ -184,7 +184,8 @@ extension ClusterHistory {
     // Only `overlap = true` makes a drain wait for a node.
     let hasReplacement: Bool =
       new.map {
-        $0.first.createIndex > old.first.createIndex && !$0.last.isCanary && !$0.last.isStandby
+        let promoted: Milliseconds = $0.firstTime { !$0.isCanary } ?? Run.never
+        return $0.first.createIndex > old.first.createIndex && promoted <= stopped && !$0.last.isStandby
           && $0.stoppedAt > stopped
       } ?? false
     let lacksNode = views(from: stopped - cluster.latency, to: stopped).contains { view in

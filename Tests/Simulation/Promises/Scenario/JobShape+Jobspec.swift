@@ -102,7 +102,10 @@ extension JobShape {
       "healthy_deadline = \"\(Self.healthyDeadline)ms\"",
     ]
 
-    var update: [String] = pace + ["progress_deadline = \"14s\"", "stagger = \"1s\"", "auto_revert = \(autoReverts)"]
+    var update: [String] =
+      pace + [
+        "progress_deadline = \"\(Self.progressDeadline / 1_000)s\"", "stagger = \"1s\"", "auto_revert = \(autoReverts)",
+      ]
     if hasLifecycle { update.append("prepare = \"strict\"") }
     if hasCanary { update += ["canary = 1", "auto_promote = \(autoPromotes)"] }
     return [block("update", update)]

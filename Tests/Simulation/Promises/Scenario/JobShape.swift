@@ -104,6 +104,7 @@ extension JobShape {
   static let period: Milliseconds = 10_000
   static let minHealthyTime: Milliseconds = 1_000
   static let healthyDeadline: Milliseconds = 6_000
+  static let progressDeadline: Milliseconds = 14_000
   package static let killTimeout: Milliseconds = 5_000
   static let sidecarCPU: Int = 10
   static let checkpointNotice: Milliseconds = 1_000
