@@ -4,10 +4,12 @@ import State
 
 /// Where a group has less than it should.
 extension GroupReconciler {
-  /// - Parameter versions: nil while every placement gets the current version.
+  /// - Parameters:
+  ///   - moving: the indexes that only a move's old copy runs. They are placed before a lower index that is free.
+  ///   - versions: nil while every placement gets the current version.
   func place(
-    _ kept: [Kept], _ disconnected: [Kept], canaries: [Kept], needsCanaries: Bool, _ versions: RestoredVersions?,
-    _ allocations: [Shared<StoredAllocation>], into decision: inout GroupDecision
+    _ kept: [Kept], _ disconnected: [Kept], canaries: [Kept], moving: [Int], needsCanaries: Bool,
+    _ versions: RestoredVersions?, _ allocations: [Shared<StoredAllocation>], into decision: inout GroupDecision
   ) {
     let count = wantedCount(needsCanaries: needsCanaries)
     for item in kept {
@@ -59,14 +61,15 @@ extension GroupReconciler {
     }
 
     let missing = count - occupied
+    let moving = moving.filter { names.insert($0).inserted }
     // Without a proven version, a deployment that runs places what is missing as its own.
     let restores: Bool = isHalted || versions?.proven != nil
     var restored: Int = 0
     if missing > 0, restores, let versions {
       // A higher count waits for the canaries too.
       let wanted: Int = needsCanaries ? rollout.establishedCount : count
-      let free: [Int] = Array(
-        (0..<count + names.count).lazy.filter { !names.contains($0) }.prefix(max(wanted - occupied, 0)))
+      let unused: [Int] = (0..<count + names.count).filter { !names.contains($0) }
+      let free: [Int] = Array((moving + unused).prefix(max(wanted - occupied, 0)))
       restore(free, versions, after: lastOfEachInstance(allocations), into: &decision)
       restored = free.count
     }
@@ -93,7 +96,12 @@ extension GroupReconciler {
       decision.placements.append(request)
     }
     let ofCanaries = Set(canaries.map(\.index))
-    if missing > 0, !restores { placeNew(missing, besides: names.union(ofCanaries), into: &decision) }
+    if missing > 0, !restores {
+      let first = moving.filter { !ofCanaries.contains($0) }.prefix(missing)
+      decision.placements += first.map { PlacementRequest(.new, nameIndex: $0) }
+      decision.updates.place += UInt64(first.count)
+      placeNew(missing - first.count, besides: names.union(ofCanaries), into: &decision)
+    }
     if needsCanaries {
       var ofNew = Set(kept.filter { isCurrent($0.allocation.value) }.map(\.index))
       ofNew.formUnion(decision.inPlace.map { Int($0.value.nameIndex) })

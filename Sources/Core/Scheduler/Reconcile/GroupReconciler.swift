@@ -93,17 +93,16 @@ struct GroupReconciler {
     yieldNames(&kept, into: &decision)
     keepOneCopyOfEachInstance(&kept, into: &decision)
     let needsCanaries = needsCanaries(kept + lastCopies)
-    if !needsCanaries { stopRemovedIndexes(&kept, into: &decision) }
-    let wanted = wantedCount(needsCanaries: needsCanaries) - omitted
-    reduce(&kept, to: wanted, into: &decision)
-    if kept.count >= wanted { stopSurplus(lastCopies, into: &decision) }
+    let moving = fitToCount(&kept, beside: lastCopies, needsCanaries: needsCanaries, into: &decision)
     keepOneCopyOfEachCanary(&canaries, into: &decision)
     let versions = isHalted || needsCanaries ? restoredVersions : nil
     assert(versions == nil || scope == nil)
     if let versions { holdInstancesWithData(&kept, versions, into: &decision) }
     decision.waits = kept.compactMap(waitReason) + canaries.compactMap(waitReason)
     update(kept, needsCanaries: needsCanaries, into: &decision)
-    place(kept, disconnected, canaries: canaries, needsCanaries: needsCanaries, versions, allocations, into: &decision)
+    place(
+      kept, disconnected, canaries: canaries, moving: moving, needsCanaries: needsCanaries, versions, allocations,
+      into: &decision)
     avoidFailedNodes(allocations, into: &decision)
     if group.ephemeralDisk?.keepsData == true { linkData(allocations, into: &decision) }
     resumption.complete(&decision)

@@ -27,6 +27,23 @@ extension GroupReconciler {
     }
   }
 
+  /// Stops the instances that exceed the count. A move's old copy without a successor is all that its instance has, so it counts too.
+  /// - Returns: the indexes of those old copies that stay, and still need a successor.
+  func fitToCount(
+    _ kept: inout [Kept], beside lastCopies: [Kept], needsCanaries: Bool, into decision: inout GroupDecision
+  ) -> [Int] {
+    var indexes: Set<Int> = lastCopies.isEmpty ? [] : Set(kept.map(\.index))
+    let soleCopies = lastCopies.filter { indexes.insert($0.index).inserted }
+    kept += soleCopies
+
+    if !needsCanaries { stopRemovedIndexes(&kept, into: &decision) }
+    reduce(&kept, to: wantedCount(needsCanaries: needsCanaries) - omitted, into: &decision)
+
+    let moving = soleCopies.filter { copy in kept.contains { $0.allocation === copy.allocation } }
+    kept.removeLast(moving.count)
+    return moving.map(\.index).sorted()
+  }
+
   /// Where data belongs to an index, a lower count removes exactly the highest ones, also if another instance is down. A high
   /// index that stayed in that one's place would be restored under the free low index, with other data.
   func stopRemovedIndexes(_ kept: inout [Kept], into decision: inout GroupDecision) {
@@ -64,11 +81,6 @@ extension GroupReconciler {
     let remove = Set(order.prefix(kept.count - count))
     for position in remove.sorted() { stopAsSurplus(kept[position], into: &decision) }
     kept = kept.indices.filter { !remove.contains($0) }.map { kept[$0] }
-  }
-
-  /// Stops the old copies of moves whose instances a lower count has removed. No new copy will come to end these moves.
-  func stopSurplus(_ lastCopies: [Kept], into decision: inout GroupDecision) {
-    for copy in lastCopies { stopAsSurplus(copy, into: &decision) }
   }
 
   private func stopAsSurplus(_ item: Kept, into decision: inout GroupDecision) {
