@@ -483,7 +483,10 @@ private struct JobGoal {
       // A lower count removes a failed instance before the highest index.
       let others: Set<Int> = Set(then.live(of: allocation.group).filter { !$0.isCanary }.map(\.index))
       let isFull: Bool = !others.contains(allocation.index) && others.count >= then.count(of: allocation.group)
-      return then.count(of: allocation.group) <= allocation.index || isFull
+      let hadFailed: Bool = then.allocations.contains {
+        $0.id == allocation.id && ["failed", "lost"].contains($0.clientStatus)
+      }
+      return then.count(of: allocation.group) <= allocation.index || isFull && hadFailed && shape.disk == .ephemeral
     }
   }
 

@@ -130,7 +130,7 @@ extension ClusterHistory {
       // A later version has run the instance meanwhile, and it is that allocation which is replaced now.
       let wasUpdated: Bool = new.job.allocations(of: new.first.group).contains { between in
         between.index == new.first.index && between.version > old.last.version && !between.isCanary
-          && !between.isStandby && between.createIndex < new.first.createIndex
+          && !between.isStandby && between.clientStatus != "failed" && between.createIndex < new.first.createIndex
           && allocation(between.id).map { $0.placedBy > failed.endedAt } == true
       }
       let hasLostMember: Bool =

@@ -54,7 +54,12 @@ extension ClusterHistory {
     guard statuses.first == "running", statuses.last == "failed" else { return nil }
 
     // A node that was silent for that long reports the failure of a standby whose deployment had run out of time.
-    guard time < standby.placedAfter + JobShape.progressDeadline else { return nil }
+    let start = time - JobShape.progressDeadline
+    let hasProgressed = allocations.contains {
+      $0.job.id == standby.job.id && $0.first.group == standby.first.group && $0.last.version == standby.first.version
+        && (start + cluster.latency..<time).contains($0.firstTime { $0.isJudged && $0.isLive } ?? Run.never)
+    }
+    guard standby.placedAfter > start || hasProgressed else { return nil }
     return Violation(.nodeBlocksUpdate, at: time, "\(standby) fails its deployment, but fits on node \(other)")
   }
 

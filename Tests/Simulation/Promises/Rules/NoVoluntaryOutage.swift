@@ -174,35 +174,38 @@ extension ClusterHistory {
     let orders: [Milliseconds] = auditedStops[old.first.id] ?? []
     let ordered = orders.last { $0 >= stopped - cluster.latency } ?? time
     if drains(of: old, by: ordered).isEmpty { return false }
-    if wasOvertaken(old, orderedToStopAt: ordered) { return false }
+    if wasOvertaken(old, orderedToStopAt: ordered, signalledAt: time) { return false }
 
-    let new: AllocationLife? = allocations.last {
+    let copies: [AllocationLife] = allocations.filter {
       $0 !== old && $0.job.id == old.job.id && $0.first.group == old.first.group && $0.first.index == old.first.index
         && $0.placedBy <= stopped
     }
 
     // Only `overlap = true` makes a drain wait for a node.
     let hasReplacement: Bool =
-      new.map {
+      copies.contains {
         let promoted: Milliseconds = $0.firstTime { !$0.isCanary } ?? Run.never
         return $0.first.createIndex > old.first.createIndex && promoted <= stopped && !$0.last.isStandby
           && $0.stoppedAt > stopped
-      } ?? false
+      }
     let lacksNode = views(from: stopped - cluster.latency, to: stopped).contains { view in
       view.job(old.job.id).map { !fits(old.first.group, of: $0, in: view) || waitsForReservation($0, in: view) } ?? true
     }
     if excuses(.noRoomForOverlap, if: !hasReplacement && lacksNode && !shape(of: old.job).overlaps) { return false }
 
-    guard let new, shape(of: new.job).distinct == .racks else { return true }
+    guard let new = copies.last, shape(of: new.job).distinct == .racks else { return true }
     return !excuses(
       .noRoomForOverlap, if: ClusterShape.rack(of: new.first.node) == ClusterShape.rack(of: old.first.node))
   }
 
   /// Whether its replacement served at the order, and an update then stopped the replacement sooner. That stop is judged on its own.
-  private func wasOvertaken(_ old: AllocationLife, orderedToStopAt ordered: Milliseconds) -> Bool {
+  private func wasOvertaken(
+    _ old: AllocationLife, orderedToStopAt ordered: Milliseconds, signalledAt time: Milliseconds
+  ) -> Bool {
     runs.contains { run in
       guard let new = allocation(of: run), new !== old, new.job.id == old.job.id, new.first.group == old.first.group,
-        new.first.index == old.first.index, let replacementOrdered = auditedStops[new.first.id]?.first,
+        new.first.index == old.first.index, !new.last.isCanary, new.first.createIndex > old.first.createIndex,
+        run.signalledAt ?? Run.never <= time, let replacementOrdered = auditedStops[new.first.id]?.first,
         let job = views(from: replacementOrdered, to: replacementOrdered).last?.job(new.job.id)
       else { return false }
 

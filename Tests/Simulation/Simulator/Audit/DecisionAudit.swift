@@ -211,10 +211,12 @@ struct DecisionAudit {
   private static func provenProgram(of victim: StoredAllocation, _ state: StateReader) -> [String: String] {
     guard victim.deploymentStatus?.canary == true else { return victim.program }
 
-    let regular = state.allocations(ofJob: victim.jobKey).map(\.value).first {
+    let regular = state.allocations(ofJob: victim.jobKey).map(\.value).filter {
       $0.groupName == victim.groupName && $0.deploymentStatus?.canary != true && $0.isServing(in: state)
     }
-    return (regular ?? victim).program
+
+    // A later version among them may be a candidate that has failed.
+    return (regular.min { $0.job.value.version ?? 0 < $1.job.value.version ?? 0 } ?? victim).program
   }
 
   private static func byGroup(_ allocations: [StoredAllocation]) -> [[StoredAllocation]] {
