@@ -127,6 +127,22 @@ import Testing
     #expect(web.live.map(\.id) == [old.id] && web.live[0].desiredTransition == DesiredTransition())
   }
 
+  @Test(arguments: [0, 1]) func aLowerCountKeepsTheLowestIndexAlsoInAFailedMove(moved: Int) throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 2, Self.overlapping))
+    let old = web.live.sorted { $0.nameIndex < $1.nameIndex }
+    try web.beginDrain(old[moved].nodeID)
+    try web.move([old[moved].id])
+    try web.prepare()
+
+    let new = try #require(web.live.first { $0.previousAllocation == old[moved].id })
+    try web.cluster.report(new.id, .failed)
+    try web.run(ServingCluster.job("b", count: 1, Self.overlapping))
+    #expect(web.isLive(old[0]))
+
+    try web.settle()
+    #expect(web.releases == ["b"] && web.live.map(\.nameIndex) == [0])
+  }
+
   // MARK: Versions
 
   @Test func aFailedInstanceGetsThePromotedVersionAfterItsDelay() throws {
