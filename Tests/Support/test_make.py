@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """Tests of the makefiles, their scripts and .ci/run. Each runs in a folder of its own, and builds and installs nothing."""
 
 import os
@@ -14,16 +15,17 @@ PROJECT: Path = Path(__file__).resolve().parents[2]
 # Every target that a release has had.
 RELEASED_TARGETS: list[str] = """
     bench bench-acl bench-batch bench-bridge bench-cluster bench-cni bench-docker bench-floors bench-gpu bench-isolation
-    bench-nomad bench-policy bench-proxy bench-pull bench-raft bench-scheduler bench-timeline bench-ui bench-update build
-    build-tests chaos check-floor check-fuzz clean commit-header csi-crashes deb deb-setup dist docs failover format
-    fuzz-autoscaler fuzz-catalog fuzz-cdi fuzz-cloud fuzz-cni fuzz-consensus fuzz-consul fuzz-dns fuzz-gossip fuzz-grpc
+    bench-limits bench-logs bench-neighbours bench-nomad bench-policy bench-proxy bench-pull bench-raft bench-running
+    bench-scheduler bench-sweep bench-timeline bench-ui bench-update bench-writer build build-tests chaos check-floor
+    check-fuzz clean commit-header csi-crashes deb deb-setup dist docs failover format function-order fuzz-autoscaler
+    fuzz-catalog fuzz-cdi fuzz-cloud fuzz-cni fuzz-consensus fuzz-consul fuzz-diagnosis fuzz-dns fuzz-gossip fuzz-grpc
     fuzz-hcl fuzz-images fuzz-jwt fuzz-login fuzz-plugins fuzz-policy fuzz-proxy fuzz-records fuzz-supervisor fuzz-text
-    fuzz-transport help help-all install leak lint lint-ui network-leaks package-files peers race record-docker release rpm
-    run setup sim sim-bugs soak static-libraries tarball test test-acl-nomad test-cni-nomad test-docker test-far test-gpu
-    test-gpu-programs test-hosts test-ingress test-install test-isolation test-jobs-nomad test-long test-mesh
-    test-metrics-nomad test-nomad test-numbers test-old-libraries test-oracles test-packages test-plugins test-pytorch
-    test-regions test-regions-nomad test-terraform test-tools test-ui test-upgrade test-v2 test-v2-run ui uninstall unit
-    v2-setup
+    fuzz-transfer fuzz-transport help help-all install leak lint lint-ui network-leaks package-files peers race record-docker
+    release rpm run setup sim sim-bugs soak static-libraries tarball test test-acl-nomad test-cni-nomad test-debuggers
+    test-docker test-far test-gpu test-gpu-programs test-hosts test-ingress test-install test-isolation test-jobs-nomad
+    test-long test-make test-mesh test-metrics-nomad test-nomad test-numbers test-old-libraries test-oracles test-packages
+    test-plugins test-pytorch test-regions test-regions-nomad test-resolvers test-seeds test-terraform test-tools
+    test-tutorials test-ui test-upgrade test-v2 test-v2-run tour tour-nomad ui uninstall unit v2-setup volume-moves
 """.split()
 
 

@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """debuggers.py SERAI PY_SPY: real debuggers through `alloc exec`, /dev/shm and RDMA nodes, for each driver and network mode."""
 import hashlib
 import json

@@ -1,3 +1,4 @@
+#!/usr/bin/env python3
 """relay.py SERAI [--all]: tasks on the bridge resolve names as the host's glibc does, also under a network policy.
 
 --all adds musl, Go, Java and nginx as clients, and waits for addresses to expire. It takes four minutes.
