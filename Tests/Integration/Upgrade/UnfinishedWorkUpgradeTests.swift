@@ -67,6 +67,121 @@ struct UnfinishedWorkUpgradeTests {
     }
   }
 
+  @Test(arguments: [false, true])
+  func aFailedDeploymentAndAMovingVolumeOutlastTheUpgrade(isClientFirst: Bool) async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await MovingCluster(scratch, program: "\(try #require(releasedPrograms))/serai")
+      let server = cluster.server
+
+      try await failDeployment(on: server)
+      try await beginMove(in: cluster)
+      let before = try await allocations(server)
+      let processes = sleepingProcesses(in: cluster)
+
+      for agent in isClientFirst ? cluster.clients + [server] : [server] + cluster.clients {
+        agent.use(program: nil)
+        try await agent.restart()
+        for node in cluster.nodes {
+          try await until("node \(node) answers") { (try? await server.get("/v1/client/stats?node_id=\(node)")) != nil }
+        }
+
+        #expect(try await server.get("/v1/job/api/deployment")["Status"] == "failed", "after \(agent.label)")
+        #expect(try await cluster.volume()["Move"]?["Phase"] == "waiting", "after \(agent.label)")
+        #expect(try await allocations(server) == before, "after \(agent.label)")
+        #expect(sleepingProcesses(in: cluster) == processes, "after \(agent.label)")
+      }
+
+      try await server.stop("report")
+      #expect(try await cluster.settle() == 1)
+      try await until("the service has started on the moved data") {
+        HostProcess.text(cluster.path(on: 1) + "/starts") == "one,two,"
+      }
+
+      try await server.succeeds("job", "revert", "api", "0")
+      #expect(try await server.get("/v1/job/api/deployment")["Status"] == "successful")
+    }
+  }
+
+  /// Release 0.4 gave a task a snapshot of each directory of `chroot_env`. Later releases bind the directory itself.
+  @Test func aTaskKeepsTheSnapshotOfTheReleaseUntilItRestarts() async throws {
+    try await Scratch.with { scratch in
+      try await scratch.shell("mkdir -m 755 app; echo old >app/version; chmod 644 app/version")
+      let roots = ["/bin", "/etc", "/lib", "/lib64", "/usr"].map { "\"\($0)\" = \"\($0)\"\n" }.joined()
+      let agent = try Agent(
+        scratch, .both, clientSettings: "chroot_env {\n\(roots)\"\(scratch.folder)/app\" = \"/app\"\n}")
+      agent.use(program: "\(try #require(releasedPrograms))/serai")
+      try await agent.start()
+
+      try await agent.submit("app", shellJob("app", script: "exec sleep 86400"))
+      let allocation = try await agent.allocation(of: "app", being: "running")
+      func expectVersion(_ wanted: String) async throws {
+        try await until("the task reads the \(wanted) file") {
+          try await agent.inside(allocation, task: "app", "cat /app/version").output == wanted + "\n"
+        }
+      }
+
+      // This is how package managers replace a file.
+      try await scratch.shell("echo new >app/next; chmod 644 app/next; mv app/next app/version")
+
+      // The removal of this unused snapshot shows that the new agent has looked at the store.
+      let store = agent.dataFolder + "/client/snapshots"
+      try #require(Files.exists(store))
+      try await agent.terminate()
+      try Files.makeDirectories(store + "/unused-1/files")
+
+      agent.use(program: nil)
+      try await agent.start()
+      try await until("the unused snapshot is gone") { !Files.exists(store + "/unused-1") }
+      try await expectVersion("old")
+      #expect(try await agent.allocation(of: "app", being: "running").task.restarts == 0)
+
+      try await agent.succeeds("alloc", "restart", allocation.id)
+      try await expectVersion("new")
+      try await until("the store is gone", within: 120) { !Files.exists(store) }
+    }
+  }
+
+  /// Leaves one instance of `api` on each of two versions.
+  private func failDeployment(on server: Agent) async throws {
+    func job(sleeping seconds: Int, healthyAfter time: String) -> String {
+      let update =
+        "update {\n min_healthy_time = \"\(time)\"\n healthy_deadline = \"2h\"\n progress_deadline = \"3h\"\n}"
+      return shellJob("api", script: "exec sleep \(seconds)", group: "count = 2\n" + update)
+    }
+
+    try await server.submit("api", job(sleeping: 86400, healthyAfter: "1ms"))
+    try await server.shows("successful", in: "job", "status", "api")
+
+    try await server.submit("api", job(sleeping: 86401, healthyAfter: "1h"))
+    _ = try await server.allocation(of: "api", "the new version runs") {
+      $0.status == "running" && $0.json["JobVersion"] == 1
+    }
+
+    let deployment = try #require(try await server.get("/v1/job/api/deployment")["ID"]?.stringValue)
+    try await server.succeeds("deployment", "fail", "-detach", deployment)
+  }
+
+  /// The move copies the volume, and then waits for the batch job `report`.
+  private func beginMove(in cluster: MovingCluster) async throws {
+    let (group, task) = volumeBlocks()
+    let script = "printf '%s,' ${node.unique.name} >>/data/starts; exec sleep 86400"
+    let update = "update { min_healthy_time = \"1ms\" }"
+
+    try await cluster.server.submit("db", shellJob("db", script: script, group: group + update, task: task))
+    try await cluster.server.shows("successful", in: "job", "status", "db")
+    try await cluster.server.submit(
+      "report", shellJob("report", type: "batch", script: "exec sleep 86400", group: group, task: task))
+    _ = try await cluster.server.allocation(of: "report", being: "running")
+
+    try await cluster.server.succeeds("volume", "move", "-detach", "data")
+    try await cluster.waitForPhase("waiting")
+    try await until("all four tasks sleep") { sleepingProcesses(in: cluster).count == 4 }
+  }
+
+  private func sleepingProcesses(in cluster: MovingCluster) -> Set<HostProcess> {
+    Set(cluster.clients.flatMap { HostProcess.tasks(cgroup: $0.cgroup) }.filter { $0.arguments.first == "sleep" })
+  }
+
   private func beginWork(on client: Agent, _ files: FileServer) async throws {
     try await set("one", client)
     try await client.submit("web", templateJob)

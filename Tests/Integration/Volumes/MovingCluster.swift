@@ -16,9 +16,14 @@ struct MovingCluster {
   /// - Parameters:
   ///   - canLosePower: gives each node a disk of its own.
   ///   - volume: more of the volume's file.
-  init(_ scratch: Scratch, canLosePower: Bool = false, volume: String = "parameters { mode = \"0777\" }") async throws {
+  ///   - program: another `serai` than the one that was built with the tests.
+  init(
+    _ scratch: Scratch, canLosePower: Bool = false, volume: String = "parameters { mode = \"0777\" }",
+    program: String? = nil
+  ) async throws {
     self.scratch = scratch
     server = try Agent(scratch, .server, label: "server", serverSettings: "heartbeat_grace = \"5m\"")
+    server.use(program: program)
     try await server.start()
 
     for name in ["one", "two"] {
@@ -26,6 +31,7 @@ struct MovingCluster {
       let client = try Agent(
         scratch, .client(server: server.rpcPort), label: name, dataFolder: disks.last.map { $0.folder + "/data" },
         ownCgroup: true, launcher: disks.last?.launcher ?? [])
+      client.use(program: program)
       try await client.start()
       clients.append(client)
 
