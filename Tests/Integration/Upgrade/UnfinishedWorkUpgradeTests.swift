@@ -87,8 +87,10 @@ struct UnfinishedWorkUpgradeTests {
 
         #expect(try await server.get("/v1/job/api/deployment")["Status"] == "failed", "after \(agent.label)")
         #expect(try await cluster.volume()["Move"]?["Phase"] == "waiting", "after \(agent.label)")
-        #expect(try await allocations(server) == before, "after \(agent.label)")
         #expect(sleepingProcesses(in: cluster) == processes, "after \(agent.label)")
+
+        // The move gains a standby once the server and the target are upgraded.
+        #expect(before.subtracting(try await allocations(server)) == [], "after \(agent.label)")
       }
 
       try await server.stop("report")
