@@ -1,4 +1,3 @@
-internal import Devices
 internal import DriverManagement
 internal import Log
 public import Model
@@ -19,35 +18,14 @@ extension Client {
       throw ClientError(.invalid, "the reason must be one line of at most \(Self.maximumReasonBytes) bytes")
     }
 
-    let id: String = try await deviceID(beginningWith: prefix)
-    do throws(DeviceError) {
-      if enabled { try await drivers.devices.enable(id) } else { try await drivers.devices.disable(id, reason: reason) }
-    } catch {
-      throw ClientError(.system, error.message)
-    }
+    let id: String = try await drivers.deviceID(beginningWith: prefix, node: nodeID)
+    let device: NodeDevice = try await drivers.setDevice(id, enabled: enabled, reason: reason)
     log.info(enabled ? "enabled a device" : "disabled a device", ["device": id, "reason": reason])
-
-    if let device = await drivers.devices.groups.flatMap(\.instances).first(where: { $0.id == id }) { return device }
-    var missing: NodeDevice = .init()
-    missing.id = id
-    missing.healthDescription = "it is gone from this node"
-    return missing
-  }
-
-  private func deviceID(beginningWith prefix: String) async throws(ClientError) -> String {
-    let matches: [String] = await drivers.devices.ids(matching: prefix)
-    guard let id = matches.first, !prefix.isEmpty else {
-      throw ClientError(
-        .notFound, "this node has no device \"\(prefix)\": `serai node status \(nodeID)` lists its devices")
-    }
-    guard matches.count == 1 else {
-      throw ClientError(.invalid, "\"\(prefix)\" matches several devices: \(matches.joined(separator: ", "))")
-    }
-    return id
+    return device
   }
 
   func addDeviceHealth(_ labels: MetricLabels, to readings: inout MetricReadings) async {
-    for group in await drivers.devices.groups {
+    for group in await drivers.deviceGroups {
       for device in group.instances {
         var labels: MetricLabels = labels
         labels["device_vendor"] = group.vendor
@@ -56,9 +34,9 @@ extension Client {
         labels["device_id"] = device.id
         readings.gauge("client.host.device.healthy", device.healthy ? 1 : 0, labels)
 
-        guard let problem = await drivers.devices.problem(of: device.id) else { continue }
+        guard let problem = await drivers.problem(ofDevice: device.id) else { continue }
         labels["cause"] = problem.cause
-        labels["severity"] = problem.severity.rawValue
+        labels["severity"] = problem.severity
         readings.gauge("client.host.device.problem", 1, labels)
       }
     }
