@@ -174,9 +174,13 @@ final class Agent: Sendable {
   /// What only a start needs (reading the configuration, looking at the host, making tables) is half of the memory that an
   /// idle agent has mapped by then.
   private func giveBackMemoryLater() {
+    // The client looks at its disk again after 10 s. On a small disk the stores' reserves then make it register again, which
+    // maps much of the program.
+    let delay: Duration = .seconds(15)
+
     Task.detached {
       // Trimming the heap may take a millisecond for each 10 MB.
-      if await sleep(for: .seconds(10)) { BlockingPool.shared.submit { ProcessMemory.giveBack() } }
+      if await sleep(for: delay) { BlockingPool.shared.submit { ProcessMemory.giveBack() } }
     }
   }
 
