@@ -55,11 +55,13 @@ extension ClusterHistory {
 
     // A node that was silent for that long reports the failure of a standby whose deployment had run out of time.
     let start = time - JobShape.progressDeadline
-    let hasProgressed = allocations.contains {
+    let members = allocations.filter {
       $0.job.id == standby.job.id && $0.first.group == standby.first.group && $0.last.version == standby.first.version
-        && (start + cluster.latency..<time).contains($0.firstTime { $0.isJudged && $0.isLive } ?? Run.never)
     }
-    guard standby.placedAfter > start || hasProgressed else { return nil }
+    let hasProgressed = members.contains {
+      (start + cluster.latency..<time).contains($0.firstTime { $0.isJudged && $0.isLive } ?? Run.never)
+    }
+    guard members.allSatisfy({ $0.placedAfter > start }) || hasProgressed else { return nil }
     return Violation(.nodeBlocksUpdate, at: time, "\(standby) fails its deployment, but fits on node \(other)")
   }
 
