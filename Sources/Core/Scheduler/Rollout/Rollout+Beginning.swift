@@ -68,7 +68,10 @@ extension Rollout {
     let reached = instances.filter {
       !$0.isTerminal && state.deployment($0.deploymentID)?.value.taskGroups[group.name]?.awaitsPromotion != true
     }
-    let earlierCount = reached.compactMap(\.group?.count).reduce(provenGroup?.count ?? count, max)
+    // Once every allocation is of a later version, their count has replaced the proven count.
+    let isSuperseded = !reached.isEmpty && reached.allSatisfy { $0.version > proven ?? .max }
+    let provenCount = isSuperseded ? 0 : provenGroup?.count ?? count
+    let earlierCount = reached.compactMap(\.group?.count).reduce(provenCount, max)
     establishedCount = max(existing, min(count, earlierCount))
 
     let down = instances.filter { $0.isDown(state) && runsProvenTasks($0, state) }

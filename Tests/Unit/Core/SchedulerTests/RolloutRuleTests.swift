@@ -33,16 +33,24 @@ import Testing
   }
 
   /// The count is 3 in the proven version, 1 in a scaling that is cut short, and then 2.
-  @Test func theBudgetCountsEveryInstanceThatIsRestoredBeforeAPromotion() throws {
+  @Test func instancesThatAScalingHasRemovedDoNotReturnBeforeAPromotion() throws {
     var web = try ServingCluster(ServingCluster.job("a", count: 3))
     try web.run(ServingCluster.job("a", count: 1))
     try web.run(ServingCluster.job("b", count: 2) { $0.update?.canary = 1 })
-    #expect(web.stored?.rollouts["web"]?.establishedCount == 2)
+
+    #expect(web.stored?.rollouts["web"]?.establishedCount == 1)
+    #expect(web.releases.sorted() == ["a", "b"])
+  }
+
+  @Test func theBudgetCountsEveryInstanceThatIsRestoredBeforeAPromotion() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 3))
+    try web.run(ServingCluster.job("b", count: 4) { $0.update?.canary = 1 })
+    #expect(web.stored?.rollouts["web"]?.establishedCount == 3)
 
     let job = try #require(web.stored).spec.value
-    let remaining = web.live.filter { $0.version == 1 }.map { Shared($0) }
+    let remaining = [Shared(try #require(web.live.first { $0.version == 0 }))]
     let headcount = Headcount(of: job.taskGroups[0], in: job, remaining, starting: 0, omitted: 0, web.cluster.reader)
-    #expect(remaining.count == 1 && headcount.desired == 2)
+    #expect(headcount.desired == 3)
   }
 
   @Test(arguments: [true, false]) func onlyACanaryThatServesCanBePromoted(serves: Bool) throws {
