@@ -28,7 +28,8 @@ extension Deployment {
     for name in groups.isEmpty ? taskGroups.keys.sorted() : groups {
       guard let group = taskGroups[name], group.awaitsPromotion else { continue }
 
-      let canaries = group.placedCanaries.compactMap { state.allocation($0)?.value }
+      // A promotion stops the old allocation of a canary's instance, so a canary that has been told to restart does not count.
+      let canaries = group.placedCanaries.compactMap { state.allocation($0)?.value }.filter { !$0.hasTemplateTurn }
       let available = min(Self.availableInstances(among: canaries, state), state.healthyCanaries(group))
       if available < group.desiredCanaries {
         return .canariesNotHealthy(group: name, healthy: available, desired: group.desiredCanaries)

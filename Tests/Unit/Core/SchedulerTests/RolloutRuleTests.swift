@@ -63,6 +63,20 @@ import Testing
     #expect((deployment.obstacleToPromotion(web.cluster.reader) == nil) == serves)
   }
 
+  @Test(arguments: [TemplateStatus.Phase.idle, .trying, .reverting])
+  func aCanaryThatRestartsForATemplateCannotBePromoted(phase: TemplateStatus.Phase) throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    try web.run(ServingCluster.job("b") { $0.update?.canary = 1 })
+    try web.step()
+    try web.report(try #require(web.live.first { $0.isCanary }), passes: true) {
+      $0.condition?.templates = TemplateStatus()
+      $0.condition?.templates?.phase = phase
+    }
+
+    let deployment = try #require(web.cluster.deployment("web"))
+    #expect((deployment.obstacleToPromotion(web.cluster.reader) == nil) == (phase == .idle))
+  }
+
   @Test(arguments: [true, false]) func eachInstanceReturnsToItsLastAvailableVersionUnlessItHasData(hasData: Bool) throws
   {
     func job(_ release: String) -> Job { Self.job(release, count: 3, hasData: hasData) }
