@@ -34,9 +34,12 @@ struct BudgetCount {
     let withVerdict = allocations.filter { before.allocation($0.id)?.value.deploymentStatus?.healthy != nil }
     judged = Set(withVerdict.filter { $0.isServing(in: after) }.map(AuditedInstance.init))
     let running = allocations.compactMap { before.allocation($0.id)?.value }.filter { !$0.isTerminal && !$0.isStandby }
-    // A scaling updates only the new copy of an instance that is moving.
-    let moved = Set(running.map(\.previousAllocation))
-    reachedCount = running.filter { !moved.contains($0.id) }.compactMap(\.group?.count).max() ?? 0
+    // A scaling updates only the new copy of an instance that is moving, and its lower count holds even if that copy ends.
+    let counts = running.compactMap { allocation in
+      let newCopies = allocations.filter { $0.previousAllocation == allocation.id }
+      return ([allocation] + newCopies).compactMap(\.group?.count).min()
+    }
+    reachedCount = counts.max() ?? 0
     victims = stopped.filter { !serving.contains(AuditedInstance($0)) }
     if victims.isEmpty { return nil }
   }
