@@ -29,7 +29,10 @@ extension Deployment {
       guard let group = taskGroups[name], group.awaitsPromotion else { continue }
 
       // A promotion stops the old allocation of a canary's instance, so a canary that has been told to restart does not count.
-      let canaries = group.placedCanaries.compactMap { state.allocation($0)?.value }.filter { !$0.hasTemplateTurn }
+      // A single instance has no budget to keep, and its turn lasts for as long as new values keep coming.
+      let placed = group.placedCanaries.compactMap { state.allocation($0)?.value }
+      let canaries = placed.filter { !$0.hasTemplateTurn || group.desiredTotal == 1 }
+
       let available = min(Self.availableInstances(among: canaries, state), state.healthyCanaries(group))
       if available < group.desiredCanaries {
         return .canariesNotHealthy(group: name, healthy: available, desired: group.desiredCanaries)

@@ -63,10 +63,10 @@ import Testing
     #expect((deployment.obstacleToPromotion(web.cluster.reader) == nil) == serves)
   }
 
-  @Test(arguments: [TemplateStatus.Phase.idle, .trying, .reverting])
-  func aCanaryThatRestartsForATemplateCannotBePromoted(phase: TemplateStatus.Phase) throws {
-    var web = try ServingCluster(ServingCluster.job("a"))
-    try web.run(ServingCluster.job("b") { $0.update?.canary = 1 })
+  @Test(arguments: [TemplateStatus.Phase.idle, .trying, .reverting], [1, 2])
+  func aTemplateTurnHoldsUpThePromotionOfSeveralInstances(phase: TemplateStatus.Phase, count: Int) throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: count))
+    try web.run(ServingCluster.job("b", count: count) { $0.update?.canary = 1 })
     try web.step()
     try web.report(try #require(web.live.first { $0.isCanary }), passes: true) {
       $0.condition?.templates = TemplateStatus()
@@ -74,7 +74,7 @@ import Testing
     }
 
     let deployment = try #require(web.cluster.deployment("web"))
-    #expect((deployment.obstacleToPromotion(web.cluster.reader) == nil) == (phase == .idle))
+    #expect((deployment.obstacleToPromotion(web.cluster.reader) == nil) == (phase == .idle || count == 1))
   }
 
   @Test(arguments: [true, false]) func eachInstanceReturnsToItsLastAvailableVersionUnlessItHasData(hasData: Bool) throws
