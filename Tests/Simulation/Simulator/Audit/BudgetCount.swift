@@ -36,7 +36,9 @@ struct BudgetCount {
     let running = allocations.compactMap { before.allocation($0.id)?.value }.filter { !$0.isTerminal && !$0.isStandby }
     // A scaling updates only the new copy of an instance that is moving, and its lower count holds even if that copy ends.
     let counts = running.compactMap { allocation in
-      let newCopies = allocations.filter { $0.previousAllocation == allocation.id }
+      let newCopies = allocations.filter {
+        $0.previousAllocation == allocation.id && $0.job.value.version ?? 0 > allocation.job.value.version ?? 0
+      }
       return ([allocation] + newCopies).compactMap(\.group?.count).min()
     }
     reachedCount = counts.max() ?? 0
