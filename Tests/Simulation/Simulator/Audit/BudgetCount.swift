@@ -13,7 +13,7 @@ struct BudgetCount {
   private let serving: Set<AuditedInstance>
   /// Those of `serving` that had their verdict on `min_healthy_time` before the entry.
   private let judged: Set<AuditedInstance>
-  /// The highest count among the versions that ran before the entry.
+  /// The count that held before the entry.
   private let reachedCount: Int
 
   /// Nil if the stops take nothing away, because another copy of each instance serves.
@@ -33,17 +33,21 @@ struct BudgetCount {
     state = after
     let withVerdict = allocations.filter { before.allocation($0.id)?.value.deploymentStatus?.healthy != nil }
     judged = Set(withVerdict.filter { $0.isServing(in: after) }.map(AuditedInstance.init))
-    let running = allocations.compactMap { before.allocation($0.id)?.value }.filter { !$0.isTerminal && !$0.isStandby }
-    // A scaling updates only the new copy of an instance that is moving, and its lower count holds even if that copy ends.
-    let counts = running.compactMap { allocation in
-      let newCopies = allocations.filter {
-        $0.previousAllocation == allocation.id && $0.job.value.version ?? 0 > allocation.job.value.version ?? 0
-      }
-      return ([allocation] + newCopies).compactMap(\.group?.count).min()
-    }
-    reachedCount = counts.max() ?? 0
+    reachedCount = Self.reachedCount(among: allocations.compactMap { before.allocation($0.id)?.value })
     victims = stopped.filter { !serving.contains(AuditedInstance($0)) }
     if victims.isEmpty { return nil }
+  }
+
+  /// Returns the highest count among the versions that run, unless a later version has lowered it and removed the surplus.
+  /// A move's old copy and a restored instance can have a version from before that scaling.
+  private static func reachedCount(among allocations: [StoredAllocation]) -> Int {
+    let started = allocations.filter { !$0.isStandby }
+    let running = started.filter { !$0.isTerminal }
+    let highestCount = running.compactMap(\.group?.count).max() ?? 0
+
+    let newest = started.max { $0.job.value.version ?? 0 < $1.job.value.version ?? 0 }
+    let instances = Set(running.map(AuditedInstance.init))
+    return min(highestCount, max(newest?.group?.count ?? 0, instances.count))
   }
 
   /// Generated jobs have the same in `update` and in `migrate`.
