@@ -33,21 +33,23 @@ struct BudgetCount {
     state = after
     let withVerdict = allocations.filter { before.allocation($0.id)?.value.deploymentStatus?.healthy != nil }
     judged = Set(withVerdict.filter { $0.isServing(in: after) }.map(AuditedInstance.init))
-    reachedCount = Self.reachedCount(among: allocations.compactMap { before.allocation($0.id)?.value })
+    let running = allocations.compactMap { before.allocation($0.id)?.value }.filter { !$0.isTerminal && !$0.isStandby }
+    let highestCount = running.compactMap(\.group?.count).max() ?? 0
+    reachedCount = min(highestCount, Self.countUntilPromotion(of: first, after) ?? highestCount)
     victims = stopped.filter { !serving.contains(AuditedInstance($0)) }
     if victims.isEmpty { return nil }
   }
 
-  /// Returns the highest count among the versions that run, unless a later version has lowered it and removed the surplus.
-  /// A move's old copy and a restored instance can have a version from before that scaling.
-  private static func reachedCount(among allocations: [StoredAllocation]) -> Int {
-    let started = allocations.filter { !$0.isStandby }
-    let running = started.filter { !$0.isTerminal }
-    let highestCount = running.compactMap(\.group?.count).max() ?? 0
+  /// Rule 1: while canaries wait, the count of the last version without them holds. That can be a scaling, although a move's old
+  /// copy or a restored instance still runs the version before it.
+  private static func countUntilPromotion(of allocation: StoredAllocation, _ state: StateReader) -> Int? {
+    let unpromoted = state.deployments(ofJob: allocation.jobKey).map(\.value).filter {
+      $0.taskGroups[allocation.groupName]?.hasUnpromotedCanaries == true
+    }
+    let versions = state.job(allocation.jobKey)?.versions.map(\.spec.value) ?? []
+    let held = versions.first { version in !unpromoted.contains { $0.jobVersion == version.version } }
 
-    let newest = started.max { $0.job.value.version ?? 0 < $1.job.value.version ?? 0 }
-    let instances = Set(running.map(AuditedInstance.init))
-    return min(highestCount, max(newest?.group?.count ?? 0, instances.count))
+    return held?.group(named: allocation.groupName)?.count
   }
 
   /// Generated jobs have the same in `update` and in `migrate`.
