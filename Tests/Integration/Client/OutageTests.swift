@@ -102,7 +102,8 @@ import Testing
     try await Scratch.with { scratch in
       let disk = scratch.folder + "/disk"
       try Files.makeDirectories(disk)
-      try #require(mount("tmpfs", disk, "tmpfs", 0, "size=48m") == 0, "mount a small file system: errno \(errno)")
+      // Two allocations must fit beside the 32 MiB that the node keeps for its agent.
+      try #require(mount("tmpfs", disk, "tmpfs", 0, "size=96m") == 0, "mount a small file system: errno \(errno)")
       scratch.atEnd { _ = umount2(disk, Int32(MNT_DETACH)) }
       let agent = try Agent(scratch, .both, dataFolder: disk + "/data")
       try await agent.start()
