@@ -109,8 +109,16 @@ import Testing
       for job in ["app", "other"] { try await server.stop(job) }
       let node = try #require(try await cluster.claims("data").first?["NodeID"]?.stringValue)
       try await server.succeeds("node", "drain", "-enable", "-ignore-system", "-detach", "-yes", node)
-      let unclaimed = try await server.serai("volume", "detach", "data", "b")
-      #expect(unclaimed.code == 1 && unclaimed.errors.contains("nothing was detached"), "\(unclaimed)")
+
+      // This node's name begins the id of the claiming node.
+      let namesake = String(node.prefix(4))
+      try await Agent(scratch, .client(server: server.rpcPort), label: namesake, ownCgroup: true).start()
+      try await until("it has registered") { try await server.get("/v1/nodes").arrayValue?.count == 3 }
+
+      for name in ["b", namesake] {
+        let unclaimed = try await server.serai("volume", "detach", "data", name)
+        #expect(unclaimed.code == 1 && unclaimed.errors.contains("nothing was detached"), "\(unclaimed)")
+      }
       #expect(try await server.get("/v1/node/\(node)")["LastDrain"]?["Status"] == "draining", "it is still mounted")
 
       #expect(try await server.succeeds("volume", "detach", "data", "a").contains("is detached"))

@@ -61,11 +61,19 @@ let volumeDetach = Command(
   try invocation.expectArguments(2...2)
   let stub: CSIVolumeListStub = try invocation.client.csiVolume(prefix: invocation.arguments[0])
   let volume: CSIVolume = try invocation.client.get(csiPath(stub.id), namespace: stub.namespace)
-  // The node may be known only to the claim by now.
   let prefix: String = invocation.arguments[1]
-  let claiming = Set(volume.claims.map(\.nodeID).filter { !prefix.isEmpty && $0.description.hasPrefix(prefix) })
-  let node: Identifier =
-    try (claiming.count == 1 ? claiming.first : nil) ?? invocation.client.node(prefixOrName: prefix).id
+
+  // The nodes are asked first, because a name such as "db" may begin the id of the claiming node.
+  let node: Identifier
+  do {
+    node = try invocation.client.node(prefixOrName: prefix).id
+  } catch {
+    // The node may be known only to the claim by now.
+    let claiming = Set(volume.claims.map(\.nodeID).filter { !prefix.isEmpty && $0.description.hasPrefix(prefix) })
+    guard claiming.count == 1, let claimant = claiming.first else { throw error }
+    node = claimant
+  }
+
   _ = try invocation.withSecrets(
     .delete, csiPath(stub.id) + "/detach", ["namespace": stub.namespace, "node": "\(node)"])
   invocation.terminal.print("Volume \"\(stub.id)\" is detached from node \(invocation.shown(node))")
