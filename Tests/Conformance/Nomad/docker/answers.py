@@ -13,6 +13,8 @@ RECORDED: Path = Path(__file__).with_name("answers.txt")
 KNOWN: Path = Path(__file__).with_name("differences.txt")
 # The value of a key that a probe did not print, and of one that its machine could not answer.
 ABSENT, UNKNOWN = "-", "?"
+# Only a Docker on the same kernel can answer these: recent kernels do not keep the soft limit of cgroup v1.
+KERNEL_KEYS: set[str] = {"cgroup.reserved memory"}
 # Programs treat these errors alike.
 REFUSALS: set[str] = {"EACCES", "EPERM", "EROFS"}
 HEADER: str = """\
@@ -41,7 +43,7 @@ def read(path: Path) -> tuple[list[Case], Views]:
             cases.append(tuple(numbers.split()))
         else:
             for number in views if numbers == "*" else map(int, numbers.split()):
-                views[number].setdefault(key, value)
+                views[number].setdefault(key, UNKNOWN if key in KERNEL_KEYS else value)
     return cases, views
 
 
