@@ -288,6 +288,10 @@ extension SupervisorServer {
     try task.openLogs()
     try task.directory.create(task.record)
 
+    // As in Nomad, the log files exist before the task, which may open them at once.
+    task.output?.begin()
+    task.error?.begin()
+
     let listeners: [OpenSocket] = plan.initTakesCommands ? [try task.directory.listenForCommands()] : []
     defer { withExtendedLifetime(listeners) {} }
     let passed: [Int32] = listeners.map { $0.socket.descriptor.number }
@@ -366,9 +370,6 @@ extension SupervisorServer {
 
   func closeReport(of task: SupervisedTask) {
     guard let report = task.report else { return }
-    // Only now: making two files takes the kernel as long as a tenth of a start.
-    task.output?.begin()
-    task.error?.begin()
     unwatch(report.socket.descriptor.number, token: task.reportToken)
     task.report = nil
     // What of it the task has not taken.
