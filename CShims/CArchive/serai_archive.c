@@ -33,8 +33,9 @@
   DO(archive_read_new)                                                                                                \
   DO(archive_read_next_header)                                                                                        \
   DO(archive_read_open)                                                                                               \
-  DO(archive_read_set_format)                                                                                         \
   DO(archive_read_set_seek_callback)                                                                                  \
+  DO(archive_read_support_format_empty)                                                                               \
+  DO(archive_read_support_format_raw)                                                                                 \
   DO(archive_read_support_format_tar)                                                                                 \
   DO(archive_read_support_format_zip)                                                                                 \
   DO(archive_version_number)                                                                                          \

@@ -40,9 +40,12 @@ package enum Decompressor {
     let stream = try ArchiveStream(memoryLimit: ArchiveStream.decompressionMemory, whole)
     // Naming the filter turns off detection, which would also undo compression within compression, without bound.
     try stream.call { archive_read_append_filter($0, filter) }
-    // Detection of the format cannot tell a damaged first block from empty content.
-    try stream.call { archive_read_set_format($0, ARCHIVE_FORMAT_RAW) }
+    // The oldest supported libarchive cannot be told that the format is raw. It has to detect that.
+    archive_read_support_format_empty(stream.archive)
+    archive_read_support_format_raw(stream.archive)
     try stream.open()
+    // Detection takes a damaged first block for empty content, and only the error's text tells them apart.
+    try stream.call { _ in stream.lastProblem == nil ? ARCHIVE_OK : ARCHIVE_FATAL }
 
     var isAtEnd = try stream.nextHeader() == nil
     return {
