@@ -31,7 +31,14 @@ public final class TemplateMap: TemplateContainer, @unchecked Sendable {
   /// The value stored under `key`, nil when there is none. Setting does not look for cycles: see `insert`.
   public subscript(key: ByteString) -> TemplateValue? {
     get { storage.withLock { $0[key] } }
-    set { storage.withLock { $0[key] = newValue } }
+    set {
+      // The former value is freed after the lock is released, because freeing a map takes that map's lock.
+      let former: TemplateValue? = storage.withLock { entries in
+        defer { entries[key] = newValue }
+        return entries[key]
+      }
+      withExtendedLifetime(former) {}
+    }
   }
 
   /// All entries at this moment.
@@ -44,7 +51,7 @@ public final class TemplateMap: TemplateContainer, @unchecked Sendable {
   public var sorted: [(key: ByteString, value: TemplateValue)] { entries.sorted { $0.key < $1.key } }
 
   /// Removes an entry, if there is one.
-  public func remove(_ key: ByteString) { storage.withLock { $0[key] = nil } }
+  public func remove(_ key: ByteString) { self[key] = nil }
 
   /// Stores a value on a template's behalf.
   ///
@@ -66,12 +73,11 @@ public final class TemplateMap: TemplateContainer, @unchecked Sendable {
   }
 
   override func moveChildren(into pending: inout [TemplateContainer]) {
-    var found: [TemplateContainer] = []
-    storage.withLock { entries in
-      Self.collect(entries.values, into: &found)
-      entries = [:]
+    let former: [ByteString: TemplateValue] = storage.withLock { entries in
+      defer { entries = [:] }
+      return entries
     }
-    pending += found
+    Self.collect(former.values, into: &pending)
   }
 
   deinit {

@@ -31,6 +31,9 @@ import Testing
     ("{{sprig_encryptAES `k` `sixteen bytes...` | sprig_decryptAES `k`}}", "sixteen bytes..."),
     ("{{sprig_derivePassword 1 `long` `password` `user` `example.com`}}", "ZedaFaxcZaso9*"),
     ("{{sprig_htpasswd `me` `pw` | sprig_regexMatch `^me:\\$2a\\$10\\$.{53}$`}}", "true"),
+    // A debug build aborts if an inner map is freed under the lock of the outer map.
+    ("{{$m := sprig_dict}}{{$_ := sprig_set $m `a` (sprig_dict)}}{{$_ = 0}}{{sprig_set $m `a` 1}}", "map[a:1]"),
+    ("{{$m := sprig_dict `a` (sprig_dict)}}{{sprig_unset $m `a`}}", "map[]"),
     ("{{sprig_sha512sum `abc` | sprig_trunc 16}}", "ddaf35a193617aba"),
     ("{{sprig_shuffle `déjà` | sprig_splitList `` | sprig_sortAlpha | sprig_join ``}}", "djàé"),
     ("{{$s := sprig_seq 40}}{{eq $s (sprig_shuffle $s)}}", "false"),
