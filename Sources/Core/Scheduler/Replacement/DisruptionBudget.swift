@@ -89,7 +89,8 @@ package struct DisruptionBudget {
       let availability: Availability = .init(of: record.value, ignoresChecks: healthCheck == "task_states", state)
       var member: Member = .init(allocation: record, availability: availability)
       member.role = Self.role(
-        of: member, isAsking: asking.contains(record.value.id), hasStandby: prepared.contains(record.value.id))
+        of: member, for: purpose, isAsking: asking.contains(record.value.id),
+        hasStandby: prepared.contains(record.value.id))
       members[record.value.id] = member
 
       let instance: Instance = .init(record.value)
@@ -100,7 +101,7 @@ package struct DisruptionBudget {
     for member in members.values { tally.add(member, times: 1) }
   }
 
-  private static func role(of member: Member, isAsking: Bool, hasStandby: Bool) -> Member.Role {
+  private static func role(of member: Member, for purpose: Purpose, isAsking: Bool, hasStandby: Bool) -> Member.Role {
     let allocation: StoredAllocation = member.allocation.value
 
     // Nobody knows when an allocation will be done that is unreachable, or whose data is.
@@ -112,7 +113,9 @@ package struct DisruptionBudget {
     if transition.migrate == true, transition.prepare != true { return .changing }
 
     // In a move that overlaps, it is the replacement that changes.
-    let isGranted: Bool = hasStandby || transition.migrate == true && allocation.nextAllocation.isNone
+    let awaitsNode: Bool = transition.migrate == true && allocation.nextAllocation.isNone
+    // A move may wait for a node for ever, and asks again when it finds one. So until then it holds up only other moves.
+    let isGranted: Bool = hasStandby || awaitsNode && purpose == .move
     if isGranted { return member.availability.mayServe ? .leaving : .changing }
     guard member.availability.isUnproven else { return .steady }
     if allocation.deploymentStatus?.healthy != nil { return .recovering }

@@ -10,7 +10,8 @@ import Testing
     // In 148 that deployment had been replaced, and in 52 a rollout waited for an instance that found no room.
     // In 213 a turn passed an unproven instance over, in 349 an update a broken one, and 8 and 450 end in a failed deployment.
     // In 35 a value waited for instances that a failed deployment had never placed.
-    for seed in Sample.last(3, of: [1, 2, 3, 4, 5, 6, 7, 8, 18, 24, 52, 148, 213, 349, 450, 35] as [UInt64]) {
+    // In 145 and 215 it waited for a move that found no node.
+    for seed in Sample.last(3, of: [1, 2, 3, 4, 5, 6, 7, 8, 18, 24, 52, 148, 213, 215, 349, 450, 35, 145] as [UInt64]) {
       let result = Simulator(Plan(.rollouts, seed: seed)).run()
       #expect(result.failure == nil, "seed \(seed)")
       coverage.add(result.coverage)
