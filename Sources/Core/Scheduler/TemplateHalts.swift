@@ -98,9 +98,10 @@ public struct TemplateHalts {
       return []
     }
 
-    // A new version of the job may need the new values. A revert does not, and its failure would be blamed on the node.
-    let isTried: Bool = starting.deploymentStatus?.healthy != nil || returnsToProvenTasks(starting, state)
-    let holders: [StoredAllocation] = live.filter { isTried || $0.runs(starting.job.value) }
+    // A new version of the job may need the new values.
+    let holders: [StoredAllocation] = live.filter {
+      $0.runs(starting.job.value) || starting.deploymentStatus?.healthy != nil
+    }
     let held: [SourceChange] = holders.flatMap {
       $0.heldChanges + ($0.templates.phase == .trying ? $0.templates.taken : [])
     }
@@ -120,11 +121,6 @@ public struct TemplateHalts {
       if !isProven { versions.append(base) }
     }
     return versions.sorted { $0.modifyIndex > $1.modifyIndex }
-  }
-
-  private static func returnsToProvenTasks(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
-    guard let rollout = state.job(allocation.jobKey)?.rollouts[allocation.groupName] else { return false }
-    return rollout.proven != nil && rollout.runsProvenTasks(allocation, state)
   }
 
   private static func allocations(inGroup name: String, of key: JobKey, in state: StateReader) -> [StoredAllocation] {
