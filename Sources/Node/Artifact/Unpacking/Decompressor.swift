@@ -4,6 +4,8 @@ internal import CArchive
 package enum Decompressor {
   /// So many bytes tell the format.
   static let headBytes: Int = 16
+  /// The length of an empty bzip2 file. libarchive takes anything shorter for empty too.
+  private static let shortestBzip2Bytes: Int = 14
 
   /// Returns libarchive's code for the compression of data that begins so; nil if it has none.
   static func filter(for head: [UInt8]) -> Int32? {
@@ -14,7 +16,8 @@ package enum Decompressor {
     // An ordinary frame, or one that is to be skipped.
     if has([0x28, 0xB5, 0x2F, 0xFD]) || has([0x2A, 0x4D, 0x18], at: 1) { return ARCHIVE_FILTER_ZSTD }
     // After the level comes a block, or the end of an empty file.
-    if has("BZh".utf8), has("1AY&SY".utf8, at: 4) || has("\u{17}rE8P".utf8, at: 4) { return ARCHIVE_FILTER_BZIP2 }
+    let hasBlock = has("1AY&SY".utf8, at: 4) || has("\u{17}rE8P".utf8, at: 4)
+    if has("BZh".utf8), hasBlock, head.count >= shortestBzip2Bytes { return ARCHIVE_FILTER_BZIP2 }
     // The size of the dictionary tells it from a tar file whose first name is "]".
     if has([0x5D, 0, 0]), !has([0, 0], at: 3) { return ARCHIVE_FILTER_LZMA }
     return nil

@@ -107,6 +107,22 @@ import Testing
     }
   }
 
+  @Test func aBzip2FileThatEndsInItsHeaderIsRefused() async throws {
+    try await Scratch.with([:]) { scratch in
+      try await scratch.shell(
+        """
+        python3 -c 'import bz2; open("short.bz2", "wb").write(bz2.compress(b"text")[:12])'
+        python3 -c 'import bz2; open("empty.bz2", "wb").write(bz2.compress(b""))'
+        """)
+
+      await expectFailure("not in bzip2") { try await scratch.fetch(source: scratch.folder + "/short.bz2") }
+      #expect(try scratch.entries("local").isEmpty)
+
+      try await scratch.fetch(source: scratch.folder + "/empty.bz2")
+      try await scratch.shell("cmp task/local/empty /dev/null")
+    }
+  }
+
   @Test(arguments: ["gnu", "pax"]) func aSparseFileKeepsItsLastHole(format: String) async throws {
     try await Scratch.with([:]) { scratch in
       try await scratch.shell(
