@@ -40,6 +40,9 @@ func filled(
   upTo capacity: Int, _ operation: StaticString, _ object: @autoclosure () -> String = "",
   by call: (UnsafeMutablePointer<CChar>) -> Int
 ) throws(SystemError) -> [UInt8] {
+  // Arrays without capacity share one storage, and the initializer below would write its count from many threads.
+  if capacity == 0 { return [] }
+
   var result: Int = 0
   let bytes: [UInt8] = [UInt8](unsafeUninitializedCapacity: capacity) { buffer, count in
     result = buffer.withMemoryRebound(to: CChar.self) { $0.baseAddress.map(call) ?? 0 }
