@@ -7,8 +7,11 @@
 #endif
 
 // The options are built in, because many processes get an empty environment, such as the one that parses a jobspec.
-const char *__asan_default_options(void) { return "log_path=" REPORTS " detect_leaks=0"; }
-const char *__tsan_default_options(void) { return "log_path=" REPORTS " exitcode=0 report_thread_leaks=0"; }
+// A sanitizer would otherwise lower the limit on core files, which tasks inherit.
+const char *__asan_default_options(void) { return "log_path=" REPORTS " detect_leaks=0 disable_coredump=0"; }
+const char *__tsan_default_options(void) {
+  return "log_path=" REPORTS " exitcode=0 report_thread_leaks=0 disable_coredump=0";
+}
 
 int __real_serai_setrlimit(int resource, uint64_t soft, uint64_t hard);
 
