@@ -185,8 +185,9 @@ hang-ups: integration-tests test-tools ## hang up 300 times on every route and R
 
 SANITIZED_SUITES ?= ^IntegrationTests
 # These measure jemalloc's heap, limit the agent's address space, or preload a library that intercepts the sanitizer's calls.
+# HostRootTests would see the file that ThreadSanitizer makes in /tmp.
 UNSANITIZED_SUITES := HangUpTests SoakTests TemplateMemoryTests AgentCycleTests ParseBudgetTests \
-  ClockFaultTests OutageTests SetupClusterTests DiskFaultTests TourTests
+  ClockFaultTests OutageTests SetupClusterTests DiskFaultTests TourTests HostRootTests
 RUN_SANITIZED = $(RUN_SUITES) --only '$(SANITIZED_SUITES)' --skip '$(call any_of,$(UNSANITIZED_SUITES))'
 test-tsan: integration-tests test-tools ## the integration tests with agents and commands under ThreadSanitizer; as root
 	SERAI_TARGETS=serai $(SWIFT_BUILD) $(ONE_BUILD_FLAGS) --sanitize=thread -Xswiftc -DTHREAD_SANITIZER --scratch-path $(BUILD)/tsan
