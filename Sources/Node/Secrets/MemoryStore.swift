@@ -44,7 +44,8 @@ package struct MemoryStore: Sendable {
 
   /// Nil if nothing usable is stored.
   package func load<Value: Record>(_ type: Value.Type, _ key: Key) -> Value? {
-    HostMemory.secrets.paths.lazy.compactMap { try? Binary.decode(type, from: Files.read($0 + "/" + key.file)) }.first
+    // Not lazily: `first` would read the file twice, and trap if it had been removed in between.
+    HostMemory.secrets.paths.compactMap { try? Binary.decode(type, from: Files.read($0 + "/" + key.file)) }.first
   }
 
   /// What all agents of this host and user keep.

@@ -151,7 +151,7 @@ struct TaskTemplates: Sendable {
     let lacking = result.missing.compactMap(rendering.query).compactMap { result.answers[$0.key] }
     var marks: [(signal: Signal, mark: Signal.Mark)] = result.sources.answers.marks
     while result.sources.answers.allSatisfy({ $0.current.version == $0.reading.version }) {
-      let outage = lacking.lazy.compactMap(\.current.outage).first
+      let outage = lacking.compactMap(\.current.outage).first
       if let outage, outage.isExhausted {
         throw ClientError(
           .system,

@@ -6,7 +6,7 @@ public enum OverlaySupport {
   ///
   /// - Returns: nil when they can, else why not.
   public static func idmappedLayerProblem(below directories: [String]) -> String? {
-    directories.lazy.compactMap { idmappedLayerProblem(in: Files.nearestExisting($0)) }.first
+    directories.compactMap { idmappedLayerProblem(in: Files.nearestExisting($0)) }.first
   }
 
   private static func idmappedLayerProblem(in directory: String) -> String? {

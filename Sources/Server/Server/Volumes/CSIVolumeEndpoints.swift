@@ -175,7 +175,7 @@ public struct CSIEndpoints: Subsystem {
     let state = await reader(watching: [.csiVolume(key)], deadline: now + .seconds(30)) { state in
       ended.allSatisfy { state.csiClaims[$0.key] == nil }
     }
-    guard let left = ended.lazy.compactMap({ state.csiClaims[$0.key]?.value }).first else { return state.index }
+    guard let left = ended.compactMap({ state.csiClaims[$0.key]?.value }).first else { return state.index }
     let cause: String = left.problem.isEmpty ? "" : " (\(left.problem))"
     throw ServerError(.unavailable, "\(left.inUse)\(cause); the servers keep trying")
   }
