@@ -1,41 +1,48 @@
 """The tour's steps for what administrators do to a host under running tasks: upgrading packages and shutting down."""
+import os
+
 import agent
 from agent import run, task
 from steps import eventually, expect, require, shell
 
 FOLDER = "/usr/lib/upgraded"
-LOOK = f"cd {FOLDER}; echo $(cat read held; ls only-*; ./program --version | head -n 1 | cut -d' ' -f1)"
+LOOK = f"cd {FOLDER}; echo $(cat /etc/upgraded held; ls only-*; ./program --version | head -n 1 | cut -d' ' -f1)"
 LAST_LINE = 20000
 
 
 def install_package(version, program):
-    shell(f"""rm -rf package; mkdir -p package/DEBIAN package{FOLDER}
+    shell(f"""rm -rf package; mkdir -p package/DEBIAN package/etc package{FOLDER}
         printf '%s\\n' 'Package: upgraded' 'Version: {version}' 'Architecture: all' 'Maintainer: Tests' 'Description: for tests' \
           >package/DEBIAN/control
-        (cd package{FOLDER}; echo {version} | tee read held only-{version}; cp /bin/{program} program)
+        echo {version} >package/etc/upgraded
+        (cd package{FOLDER}; echo {version} | tee held only-{version}; cp /bin/{program} program)
         dpkg-deb -Znone --build package; dpkg --force-unsafe-io --install package.deb""")
 
 
 def package_upgrade():
-    """Running tasks keep the old files, and a new task sees the new ones."""
-    users = ("nobody", "root")
+    """A running task keeps its /etc. In /usr, a bind shows the new files, and an overlay keeps the files that are in use."""
+    through_bind, through_overlay = "1 2 only-2 true", "1 1 only-2 sleep"
+    # A bind needs idmapped mounts, and a user who cannot write there.
+    has_binds = not os.uname().release.startswith("5.10.")
+    views = {"nobody": through_bind if has_binds else through_overlay, "root": through_overlay}
+
     install_package(1, "sleep")
     script = f"exec 5<{FOLDER}/held; {FOLDER}/program 1d & while :; do {LOOK}; sleep 3; done"
-    agent.submit("upgraded", "service", [task("exec", script, name=user, user=user, KillSignal="SIGKILL") for user in users])
+    agent.submit("upgraded", "service", [task("exec", script, name=user, user=user, KillSignal="SIGKILL") for user in views])
     allocation = agent.running("upgraded")[0]
 
-    def expect_view(wanted):
-        for user in users:
-            expect(f"what {user} sees", agent.log(allocation, user).rpartition("\n")[2], wanted)
+    def expect_view(user, wanted):
+        expect(f"what {user} sees", agent.log(allocation, user).rpartition("\n")[2], wanted)
 
-    eventually(lambda: expect_view("1 1 only-1 sleep"))
+    for user in views:
+        eventually(lambda: expect_view(user, "1 1 only-1 sleep"))
     install_package(2, "true")
 
     # One look may have been under way.
-    looks = {user: len(agent.log(allocation, user).splitlines()) + 2 for user in users}
-    for user in users:
+    looks = {user: len(agent.log(allocation, user).splitlines()) + 2 for user in views}
+    for user, view in views.items():
         eventually(lambda: require(len(agent.log(allocation, user).splitlines()) >= looks[user], f"{user} looks again"))
-    expect_view("1 1 only-1 sleep")
+        expect_view(user, view)
 
     agent.stop("upgraded")
     expect("what a new task sees", agent.log(run("after-upgrade", task("exec", LOOK))), "2 2 only-2 true")
