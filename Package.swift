@@ -525,7 +525,7 @@ let testTargets: [Target] = [
   tests("Node/VolumesTests", ["Codec", "Drivers", "Linux", "Model", "TestKit", "Volumes", "Workload"]),
   tests(
     "Node/SecretsTests",
-    ["Codec", "Lifecycle", "Model", "Secrets", "TemplateEngine", "Templates", "VaultAPI", "Workload"]),
+    ["Async", "Codec", "Lifecycle", "Log", "Model", "Secrets", "TemplateEngine", "Templates", "VaultAPI", "Workload"]),
   tests("Node/DoctorTests", ["ClientConfig", "Doctor", "Linux", "TestKit"]),
   tests("Node/DevicesTests", ["Codec", "Devices", "Linux", "Model", "TestKit", "serai-device-test"]),
   tests("Node/PluginsTests", ["Codec", "GRPC", "HCL", "Isolation", "Plugins", "TestKit"]),
