@@ -2,6 +2,7 @@
 #include "serai_builder.h"
 
 #include <errno.h>
+#include <linux/close_range.h>
 #include <linux/futex.h>
 #include <sched.h>
 #include <signal.h>
@@ -15,7 +16,7 @@
 #include "serai_mount.h"
 
 // The kernel itself writes ENDED when the process ends, however it does (CLONE_CHILD_CLEARTID).
-enum { ENDED = 0, WAITING, WORKING, DETACHING };
+enum { ENDED = 0, WAITING, WORKING, DETACHING, RELEASED };
 
 struct serai_builder {
   _Atomic uint32_t state;
@@ -41,7 +42,10 @@ static int run(void *argument) {
   builder->is_built = 1;
   enter(builder, DETACHING);
   // The kernel waits for a grace period here.
-  return -serai_unmount_detach(".");
+  const int error = -serai_unmount_detach(".");
+  // The caller gets a new table of descriptors only while the old one is shared.
+  wait_while(builder, DETACHING);
+  return error;
 }
 
 struct serai_builder *serai_builder_start(size_t stack_bytes, void (*build)(void *), void *context, int *error) {
@@ -66,7 +70,12 @@ struct serai_builder *serai_builder_start(size_t stack_bytes, void (*build)(void
 int serai_builder_work(struct serai_builder *builder) {
   enter(builder, WORKING);
   wait_while(builder, WORKING);
-  return builder->is_built;
+  if (!builder->is_built) return 0;
+
+  // This closes nothing. If it fails, the caller keeps a table that may be larger than it needs.
+  syscall(SYS_close_range, ~0u, ~0u, CLOSE_RANGE_UNSHARE);
+  enter(builder, RELEASED);
+  return 1;
 }
 
 int serai_builder_finish(struct serai_builder *builder) {

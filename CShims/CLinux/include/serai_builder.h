@@ -12,7 +12,8 @@ struct serai_builder *_Nullable serai_builder_start(size_t stack_bytes, void (*_
 /// Runs `build` in it. Returns 1 when that has returned, 0 when the process has ended before. Both processes have the
 /// same thread-local storage: so never do both run at a time, but for system calls.
 ///
-/// The builder then detaches what is mounted over its working directory, while the caller goes on, and ends.
+/// The builder then detaches what is mounted over its working directory, while the caller goes on, and ends. The
+/// caller goes on with a table of descriptors of its own, which is no larger than its open descriptors need.
 int serai_builder_work(struct serai_builder *_Nonnull builder);
 /// Waits for its end; -errno of the detaching. It must have worked. Its memory is not given back: the caller is about
 /// to execute a program, and has no time for it.

@@ -32,7 +32,8 @@ public final class RootBuilder {
     self.work = work
   }
 
-  /// Lets it build, and waits; false when it has ended before it was ready.
+  /// Lets it build, and waits; false when it has ended before it was ready. This process then has a table of
+  /// descriptors of its own, as after `CurrentProcess.renewDescriptors`.
   public func build() -> Bool { serai_builder_work(builder) == 1 }
 
   /// Waits until it has detached the old root, which takes the kernel a while, and has ended. To be called once, after

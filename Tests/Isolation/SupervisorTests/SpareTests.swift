@@ -258,13 +258,18 @@ import Testing
   /// The kernel never shrinks a process' table of descriptors, and gives a child one as large as its parent's.
   @Test func theInitHasRoomForNoMoreDescriptorsThanAnyProcess() async throws {
     try await withSupervisor { fixture, client in
-      // The first has a child of its own, the second one that has waited.
-      for name in ["first", "second"] {
-        let status = try await client.start(try fixture.task(name, "exec sleep 60"))
-        let lines = try Files.readText("/proc/\(status.pid)/status").split(separator: "\n")
-        #expect(lines.contains("FDSize:\t64"), "\(lines.filter { $0.hasPrefix("FDSize") })")
+      func field(_ name: String, of pid: some CustomStringConvertible) throws -> Int {
+        let line = try Files.readText("/proc/\(pid)/status").split(separator: "\n").first { $0.hasPrefix(name + ":") }
+        return try #require(line?.split(separator: "\t").last.flatMap { Int($0) })
+      }
+
+      // The first has a child of its own, the others one that has waited. Each keeps several descriptors open in the supervisor.
+      for number in 0..<24 {
+        let status = try await client.start(try fixture.task("task\(number)", "exec sleep 60"))
+        #expect(try field("FDSize", of: status.pid) == 64)
         try await until { try sparePID(fixture) != nil }
       }
+      #expect(try field("FDSize", of: try #require(try sparePID(fixture))) > 64)
     }
   }
 

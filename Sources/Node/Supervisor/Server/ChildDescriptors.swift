@@ -13,12 +13,13 @@ enum ChildDescriptors {
   ///
   /// The task's init has the child's table of descriptors to its end: with the supervisor's room for those of a thousand
   /// tasks it would be more memory than everything else that the kernel holds for the init.
-  static func keep(_ numbers: [Int32]) -> [Int32] {
+  /// - Parameter renewsTable: false for a spare, which gets a small table from its `RootBuilder` without a further process.
+  static func keep(_ numbers: [Int32], renewsTable: Bool = true) -> [Int32] {
     do {
       // Before the descriptors: to renew them takes a second process with this memory, and for a memory that has had two the
       // kernel looks through all processes of the host at each change of the score.
       try Files.writeControl("/proc/self/oom_score_adj", "0")
-      return try place(numbers)
+      return try place(numbers, renewsTable: renewsTable)
     } catch {
       let report = Report(isFailure: true, step: .descriptors, error)
       _ = try? UnixSocket.send(report.encoded, over: numbers[3], blocking: true)
@@ -27,12 +28,16 @@ enum ChildDescriptors {
   }
 
   /// Puts these descriptors at 3 and on, and closes all others.
-  static func place(_ numbers: [Int32]) throws(SystemError) -> [Int32] {
+  static func place(_ numbers: [Int32], renewsTable: Bool = true) throws(SystemError) -> [Int32] {
     let end = first + Int32(numbers.count)
     var aside: [Int32] = []
     for number in numbers { aside.append(try FileDescriptor.duplicate(of: number, lowest: end).release()) }
     for (index, number) in aside.enumerated() { try CurrentProcess.place(number, at: first + Int32(index)) }
-    try CurrentProcess.renewDescriptors(below: UInt32(end))
+    if renewsTable {
+      try CurrentProcess.renewDescriptors(below: UInt32(end))
+    } else {
+      try CurrentProcess.closeDescriptors(from: UInt32(end))
+    }
     return numbers.indices.map { first + Int32($0) }
   }
 }

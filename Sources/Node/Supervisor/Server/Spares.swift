@@ -148,9 +148,10 @@ extension SupervisorServer {
       let hostMounts = try Self.fileSystemMounts()
       switch try cloneProcess(namespaces: beginning.cloneNamespaces, cgroup: group?.descriptor.number) {
       case .child:
-        let kept = ChildDescriptors.keep([
+        let numbers: [Int32] = [
           null.descriptor.number, out.number, err.number, theirs.number, status.number, initProgram.descriptor.number,
-        ])
+        ]
+        let kept = ChildDescriptors.keep(numbers, renewsTable: false)
         let resources = ChildResources(
           kept, cgroup: cgroup, isInCgroup: group != nil, templates: runtime.templatesPath, filter: filter)
         let child = Child.begin(beginning, resources, cgroups: cgroups, preparing: preparation)
