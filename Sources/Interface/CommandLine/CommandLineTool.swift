@@ -23,10 +23,9 @@ public enum CommandLineTool {
       return LockGuard.run(Array(arguments.dropFirst()), environment: environment)
     }
     signal(SIGPIPE, SIG_DFL)
-    return Tool(
-      commands: CommandRegistry.commands + externalCommands.map(\.command), environment: environment,
-      clock: { Clock.realtimeNanoseconds }, sink: nil
-    ).run(arguments)
+    let commands = CommandRegistry.commands(forFirstWord: arguments.first) + externalCommands.map(\.command)
+    return Tool(commands: commands, environment: environment, clock: { Clock.realtimeNanoseconds }, sink: nil)
+      .run(arguments)
   }
 }
 

@@ -113,7 +113,7 @@ func runTool(_ arguments: [String], environment: [String: String] = [:]) async -
     let thread = Thread {
       let captured = CapturedOutput()
       let status = Tool(
-        commands: CommandRegistry.commands, environment: environment, clock: { testNow },
+        commands: CommandRegistry.commands(forFirstWord: arguments.first), environment: environment, clock: { testNow },
         sink: { bytes, descriptor in captured.append(bytes, descriptor) }
       ).run(arguments)
       continuation.resume(

@@ -26,6 +26,18 @@ import Testing
     for group in groups { #expect(Help.groupSummaries[group.joined(separator: " ")] != nil, "\(group)") }
   }
 
+  @Test func aFirstWordBringsEveryCommandThatBeginsWithIt() {
+    for command in CommandRegistry.commands {
+      for words in [command.path] + command.aliases {
+        #expect(CommandRegistry.commands(forFirstWord: words.first).contains { $0.path == command.path }, "\(words)")
+      }
+    }
+    #expect(CommandRegistry.commands(forFirstWord: "node").allSatisfy { $0.path.first == "node" })
+    for word in [nil, "help", "nod"] {
+      #expect(CommandRegistry.commands(forFirstWord: word).count == CommandRegistry.commands.count)
+    }
+  }
+
   @Test func noTwoCommandsHaveTheSameWords() {
     let words = CommandRegistry.commands.flatMap { [$0.path] + $0.aliases }
     #expect(Set(words).count == words.count)
