@@ -4,12 +4,12 @@ internal import Model
 /// Mistakes in the `config` blocks of tasks whose driver is known here, at their place in the file.
 enum DriverConfigCheck {
   /// - Parameter job: the job's body, its dynamic blocks expanded.
-  static func diagnostics(_ job: Body) -> [Diagnostic] {
+  static func diagnostics(_ job: Body, requiresArguments: Bool) -> [Diagnostic] {
     let tasks = job.blocks("group").flatMap { $0.body.blocks("task") } + job.blocks("task")
-    return tasks.flatMap { check($0.body) }
+    return tasks.flatMap { check($0.body, requiresArguments: requiresArguments) }
   }
 
-  private static func check(_ task: Body) -> [Diagnostic] {
+  private static func check(_ task: Body, requiresArguments: Bool) -> [Diagnostic] {
     guard let driver = task.attribute("driver")?.expression.literalString,
       let keys = DriverConfig.keys(of: driver), let config = task.blocks("config").first
     else { return [] }
@@ -38,7 +38,7 @@ enum DriverConfigCheck {
           "Driver \"\(driver)\" has no \"\(name)\"." + Suggestion.sentence(for: name, among: keys), subject: range))
     }
     let required = DriverConfig.required(by: driver)
-    if !required.isEmpty, names.isDisjoint(with: required) {
+    if requiresArguments, !required.isEmpty, names.isDisjoint(with: required) {
       let text = required.map { "\"\($0)\"" }.joined(separator: " or ")
       found.append(
         Diagnostic(

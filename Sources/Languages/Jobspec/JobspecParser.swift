@@ -9,6 +9,8 @@ public struct JobspecParser: Sendable {
   public var variables = VariableSources()
   /// What functions reach outside of the file; `FunctionHost()` disables `file` and its kin, as servers must.
   public var host: FunctionHost
+  /// Whether a task's `config` must have what its driver needs, such as an image. A job that is only printed may get it later.
+  public var requiresDriverArguments: Bool = true
 
   /// A parser without any values for variables.
   public init(host: FunctionHost) { self.host = host }
@@ -106,7 +108,7 @@ private struct Reading {
     var decoder = BodyDecoder(context: context)
     let object = decoder.object(expanded.result, schema: jobSchema, labels: .init(of: block))
     diagnostics += decoder.diagnostics
-    diagnostics += DriverConfigCheck.diagnostics(expanded.result)
+    diagnostics += DriverConfigCheck.diagnostics(expanded.result, requiresArguments: parser.requiresDriverArguments)
     return object
   }
 

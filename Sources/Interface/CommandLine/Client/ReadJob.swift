@@ -19,9 +19,10 @@ func readJob(_ path: String, _ invocation: Invocation, variableFiles: VariableFi
 }
 
 /// Like `readJob`, for a command that prints the job.
-func readJobDocument(_ path: String, _ invocation: Invocation, variableFiles: VariableFiles? = nil) throws -> (
-  document: JobDocument, submission: JobSubmission
-) {
+/// - Parameter requiresDriverArguments: see `JobspecParser`.
+func readJobDocument(
+  _ path: String, _ invocation: Invocation, variableFiles: VariableFiles? = nil, requiresDriverArguments: Bool = true
+) throws -> (document: JobDocument, submission: JobSubmission) {
   let isRemote = path.hasPrefix("http://") || path.hasPrefix("https://")
   let bytes = isRemote ? try download(path) : try LocalFile.read(path)
   var submission = JobSubmission()
@@ -40,6 +41,7 @@ func readJobDocument(_ path: String, _ invocation: Invocation, variableFiles: Va
       host: FunctionHost(
         now: invocation.clock, random: { count in (try? Randomness.bytes(count)) ?? [] },
         files: JobspecFiles(environment: invocation.environment)))
+    parser.requiresDriverArguments = requiresDriverArguments
     let files = try variableFiles ?? VariableFiles(invocation)
     parser.variables = try variableSources(invocation, &submission)
     parser.variables.files = files.sources

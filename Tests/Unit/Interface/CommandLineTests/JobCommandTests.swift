@@ -109,6 +109,18 @@ import Testing
     await server.stop(drain: .zero)
   }
 
+  @Test func aTaskWithoutItsImageIsPrintedButNotRun() async throws {
+    let jobspec = "job \"j\" {\n group \"g\" {\n task \"t\" {\n driver = \"docker\"\n config {}\n}\n}\n}"
+    try await withFile(jobspec) { path in
+      let printed = await runTool(["job", "run", "-output", path])
+      #expect(printed.status == 0 && printed.output.contains("\"Config\": {}"), "\(printed)")
+
+      let (refused, agent) = try await FakeAgent.run(["job", "run", path], [:])
+      #expect(refused.status == 1 && refused.errors.contains("needs \"image\""), "\(refused)")
+      #expect(agent.requests.isEmpty)
+    }
+  }
+
   @Test func theExitStatusTellsHowItEnded() async throws {
     let failed =
       #"{"example": {"NodesEvaluated": 2, "NodesExhausted": 2, "DimensionExhausted": {"memory": 2}, "CoalescedFailures": 1}}"#

@@ -48,7 +48,7 @@ let jobRun = Command(
   completes: .files
 ) { invocation in
   let path = try invocation.onlyArgument()
-  let (document, submission) = try readJobDocument(path, invocation)
+  let (document, submission) = try readJobDocument(path, invocation, requiresDriverArguments: !invocation.has("output"))
   if invocation.has("output") {
     let wrapped: JSONValue = ["Job": try document.json()]
     invocation.terminal.print(Printed(lines: JSON.text(wrapped, pretty: true)))
