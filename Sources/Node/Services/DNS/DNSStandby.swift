@@ -30,7 +30,7 @@ package final class DNSStandby: Sendable {
   }
 
   /// The child stays so long after the last task, so that a series of short tasks needs only one.
-  private static let lingerNanoseconds: Int64 = 3_000_000_000
+  private static let lingerNanoseconds: Int64 = 10_000_000_000
 
   private let server: DNSServer
   private let program: String
