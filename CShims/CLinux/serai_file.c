@@ -182,9 +182,10 @@ struct entry {
   char name[];
 };
 
-static int list(int fd, int completes_types, void *context, int (*each)(void *context, const char *name, int type)) {
+static int list(int fd, int rewinds, int completes_types, void *context,
+                int (*each)(void *context, const char *name, int type)) {
   _Alignas(8) char buffer[16384];
-  if (lseek(fd, 0, SEEK_SET) < 0) return -errno;
+  if (rewinds && lseek(fd, 0, SEEK_SET) < 0) return -errno;
   for (;;) {
     long count = syscall(SYS_getdents64, fd, buffer, sizeof buffer);
     if (count < 0) {
@@ -207,8 +208,8 @@ static int list(int fd, int completes_types, void *context, int (*each)(void *co
   }
 }
 
-int serai_list_directory(int fd, void *context, int (*each)(void *context, const char *name, int type)) {
-  return list(fd, 1, context, each);
+int serai_list_directory(int fd, int rewinds, void *context, int (*each)(void *context, const char *name, int type)) {
+  return list(fd, rewinds, 1, context, each);
 }
 
 static int note_first_type(void *context, const char *name, int type) {
@@ -218,6 +219,6 @@ static int note_first_type(void *context, const char *name, int type) {
 }
 
 int serai_has_entry_types(int fd) {
-  int has = 1, result = list(fd, 0, &has, note_first_type);
+  int has = 1, result = list(fd, 1, 0, &has, note_first_type);
   return result < 0 ? result : has;
 }

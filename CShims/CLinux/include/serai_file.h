@@ -82,8 +82,8 @@ int serai_memfd(const char *_Nonnull name, int executable);
 int serai_seal(int fd);
 
 /// Reads directory entries (getdents64(2)) and calls `each` with the name and DT_ type; "." and ".." are left out.
-/// Stops early when `each` returns non-zero. The descriptor's position is rewound first.
-int serai_list_directory(int fd, void *_Nullable context,
+/// Stops early when `each` returns non-zero. With `rewinds` the descriptor's position is rewound first.
+int serai_list_directory(int fd, int rewinds, void *_Nullable context,
                          int (*_Nonnull each)(void *_Nullable context, const char *_Nonnull name, int type));
 /// Whether the file system itself tells the type of a directory's first entry (d_type); 1 for an empty directory.
 int serai_has_entry_types(int fd);

@@ -350,9 +350,10 @@ extension FileDescriptor {
   }
 
   /// The names in this directory, unsorted, without "." and "..". At most `limit` names are returned.
-  public borrowing func entries(limit: Int = .max) throws(SystemError) -> [DirectoryEntry] {
+  /// - Parameter rewinds: false saves a system call on a directory that has just been opened.
+  public borrowing func entries(limit: Int = .max, rewinds: Bool = true) throws(SystemError) -> [DirectoryEntry] {
     var entries: [DirectoryEntry] = []
-    try visitEntries { entry in
+    try visitEntries(rewinds: rewinds) { entry in
       entries.append(entry)
       return entries.count < limit
     }
@@ -360,11 +361,11 @@ extension FileDescriptor {
   }
 
   /// Hands out the same names one by one: a task may have made millions. `visit` returns whether it wants more.
-  public borrowing func visitEntries(_ visit: (DirectoryEntry) -> Bool) throws(SystemError) {
+  public borrowing func visitEntries(rewinds: Bool = true, _ visit: (DirectoryEntry) -> Bool) throws(SystemError) {
     let fd = number
     let result = withoutActuallyEscaping(visit) { visit in
       withUnsafePointer(to: EntryVisitor(visit: visit)) { pointer in
-        serai_list_directory(fd, UnsafeMutableRawPointer(mutating: pointer)) { context, name, type in
+        serai_list_directory(fd, rewinds ? 1 : 0, UnsafeMutableRawPointer(mutating: pointer)) { context, name, type in
           guard let visitor = context?.assumingMemoryBound(to: EntryVisitor.self) else { return 1 }
           return visitor.pointee.visit(DirectoryEntry(name, kind: .init(rawValue: UInt32(type) << 12))) ? 0 : 1
         }

@@ -116,6 +116,13 @@ public enum Files {
     } catch {
       throw SystemError("open", path, error.errno)
     }
+
+    // Most trees are gone after one round.
+    for entry in try directory.entries(limit: namesInRound, rewinds: false) {
+      _ = try remove(entry, in: directory, level: 1, top: directory)
+    }
+    if (try? removeDirectory(path)) != nil { return }
+
     try removeContents(of: directory)
     try removeDirectory(path)
   }
@@ -153,7 +160,7 @@ public enum Files {
     let inner = try directory.open(
       beneath: entry.exactName, [.readOnly, .directory, .noFollow], resolve: [.beneath, .noSymlinks, .noCrossDevice])
     var hasProgressed: Bool = false
-    for below in try inner.entries(limit: namesInRound) {
+    for below in try inner.entries(limit: namesInRound, rewinds: false) {
       if try remove(below, in: inner, level: level + 1, top: top) { hasProgressed = true }
     }
     // What is still in it, or new, has its turn in the next round.

@@ -7,8 +7,18 @@ extension Root {
   /// A task has its own of these.
   private static let kernelDirectories: [String] = ["/dev", "/proc", "/sys"]
 
-  /// The entries, with each link replaced that would not lead to its target in the task. Blocks.
-  var resolvedEntries: [ChrootEntry] { entries.map(resolved) }
+  /// The entries that the host has, with each link replaced that would not lead to its target in the task. Blocks.
+  var resolvedEntries: [ChrootEntry] {
+    entries.compactMap { entry in
+      do throws(SystemError) {
+        let isLink: Bool = try FileStatus.of(entry.source, followLink: false).kind == .symbolicLink
+        return isLink ? resolved(link: entry) : entry
+      } catch {
+        // Not every host has /lib32 or /run/resolvconf. The start reports any other error.
+        return error.errno == .noSuchFile ? nil : entry
+      }
+    }
+  }
 
   /// Applies `resolvedEntries`, and removes the links that an earlier start has left in their places. Blocks.
   mutating func resolveLinks() {
@@ -20,7 +30,7 @@ extension Root {
     entries = resolved
   }
 
-  private func resolved(_ entry: ChrootEntry) -> ChrootEntry {
+  private func resolved(link entry: ChrootEntry) -> ChrootEntry {
     guard let text = try? Files.readLink(entry.source), let kind = try? FileStatus.of(entry.source).kind,
       kind == .directory || kind == .regular
     else { return entry }
@@ -31,7 +41,9 @@ extension Root {
     let destination = (text.isAbsolutePath ? text : "\(Files.parent(of: entry.target))/\(text)").normalizedPath
     let others = entries.filter { $0 != entry }
     let leadsToTarget = others.contains { other in
-      other.hostPath(of: destination)?.realPath == real && real.isWithin(other.source.realPath)
+      guard let shown = other.hostPath(of: destination) else { return false }
+      // No part of a real path is a link, so the host need not be asked in the usual case.
+      return shown == real || (shown.realPath == real && real.isWithin(other.source.realPath))
     }
     if leadsToTarget { return entry }
 

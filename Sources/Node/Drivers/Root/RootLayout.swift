@@ -39,27 +39,30 @@ struct RootLayout {
   private let root: Root
   private let user: RootUser
   private let host: HostView
+  /// The index of each entry that is a directory, and its path on the host without symbolic links.
+  private let directories: [(index: Int, path: String)]
 
   init(of sandbox: Sandbox, root: Root, on host: HostView) {
     self.sandbox = sandbox
     self.root = root
     self.host = host
     user = RootUser(of: sandbox, root: root)
+    directories = root.entries.enumerated().filter(\.element.source.isDirectory).map { ($0, $1.source.realPath) }
   }
 
   /// Chooses each entry's form, and returns the snapshots that those of the first form need.
   mutating func chooseForms(copiesEverything: Bool, isStrict: Bool, survey: WriteSurvey) -> [Need] {
     var needs: [Need] = []
 
-    for (index, entry) in root.entries.enumerated() where entry.source.isDirectory {
-      let path = entry.source.realPath
+    for (index, path) in directories {
+      let entry = root.entries[index]
       var hidden = host.agentDirectories.filter { $0.lies(below: path) }
       let isConfiguration = entry.target == "/etc" || Self.configurationDirectories.contains(where: path.isWithin)
 
       if copiesEverything || isConfiguration {
         // A mount below /etc may be there to keep its files off the disk.
-        let directories = [path] + (copiesEverything ? host.mountPoints(below: path) : [])
-        needs += directories.filter(host.mounts.isChangeableDirectory).map { directory in
+        let copied = [path] + (copiesEverything ? host.mountPoints(below: path) : [])
+        needs += copied.filter(host.mounts.isChangeableDirectory).map { directory in
           let source =
             isConfiguration
             ? SnapshotSource(directory, .configuration, reader: user.reader, on: host)
@@ -102,8 +105,10 @@ struct RootLayout {
     var needs: [Need] = []
     let entries = sandbox.root?.entries ?? []
 
-    for (index, entry) in entries.enumerated() where entry.snapshots[entry.source] == nil && entry.source.isDirectory {
-      let path = entry.source.realPath
+    for (index, path) in directories {
+      let entry = entries[index]
+      guard entry.snapshots[entry.source] == nil else { continue }
+
       for home in homes {
         guard let relative = home.path(below: path), let source = SnapshotSource(runtime: home, on: host) else {
           continue

@@ -68,6 +68,9 @@ final class HostSnapshots: Sendable {
     let now = Clock.monotonicNanoseconds
 
     guard let latest = state.withLock({ $0.latest[source.key] }) else {
+      // The store was searched before the attempt that failed.
+      if state.withLock({ $0.failures[source.key] != nil }) { return nil }
+
       let paths = StoredSnapshot.paths(in: store, prefix: source.key + "-")
       let found = paths.compactMap(StoredSnapshot.reusable).first
       if let found { remember(found, of: source, checkedAt: now) }
@@ -243,8 +246,9 @@ final class HostSnapshots: Sendable {
     let kept = held.union(state.withLock { $0.latest.values.map(\.snapshot.path) })
     watch.keep(only: kept)
 
+    let unused = StoredSnapshot.paths(in: store).filter { !kept.contains($0) }
     for kind in SnapshotSource.Kind.allCases {
-      for path in StoredSnapshot.paths(in: store, prefix: kind.rawValue) where !kept.contains(path) {
+      for path in unused where path.hasPrefix("\(store)/\(kind.rawValue)") {
         // An earlier agent has made it, and no task has asked for it yet.
         if lasts(kind) && StoredSnapshot.reusable(at: path) != nil { continue }
         StoredSnapshot.removeIfUnused(path)

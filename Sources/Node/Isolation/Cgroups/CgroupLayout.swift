@@ -264,6 +264,13 @@ enum CgroupFile {
     return inner.flatMap { subtree("\(path)/\($0)", depth: depth + 1) } + [path]
   }
 
+  /// Removes a group and all groups inside it.
+  static func removeSubtree(_ path: String) throws(SystemError) {
+    // Few groups have any inside.
+    if (try? Files.removeDirectory(path)) != nil { return }
+    for group in subtree(path) { try Files.removeDirectory(group) }
+  }
+
   /// The processes of a group and of all groups inside it.
   static func processes(inSubtree path: String) throws(SystemError) -> [Int32] {
     var all: [Int32] = []

@@ -241,9 +241,7 @@ public struct CgroupV1: CgroupDriver, Equatable {
 
   /// rmdir(2), see `CgroupDriver`.
   public func remove(_ path: String) throws(SystemError) {
-    for point in points {
-      for group in CgroupFile.subtree("\(point)/\(path)") { try Files.removeDirectory(group) }
-    }
+    for point in points { try CgroupFile.removeSubtree("\(point)/\(path)") }
     // Only tasks with `LowPorts` have one.
     try? Files.removeDirectory("\(LowPorts.hybridMount)/\(path)")
   }

@@ -210,7 +210,7 @@ public struct CgroupV2: CgroupDriver, Equatable {
 
   /// rmdir(2), see `CgroupDriver`.
   public func remove(_ path: String) throws(SystemError) {
-    for group in CgroupFile.subtree("\(mount)/\(path)") { try Files.removeDirectory(group) }
+    try CgroupFile.removeSubtree("\(mount)/\(path)")
   }
 
   /// The group itself, see `CgroupDriver`.

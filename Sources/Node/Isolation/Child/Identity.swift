@@ -127,33 +127,29 @@ extension Child {
       try CurrentProcess.setCloseOnExec(InTaskInit.statusDescriptor)
     }
     streamsPlaced = true
-    if isInRoot { try takeOwnNull() }
-    guard let account else { return }
-    // Without this the task could write to its streams but not open /dev/stdout or /dev/stdin.
+
     for number: Int32 in 0...2 {
       let stream = try FileDescriptor.duplicate(of: number)
-      if try stream.status().kind == .fifo {
-        if number > 0 { try stream.setOwner(uid: hostID(account.uid), gid: hostID(account.gid)) }
-        // An image's entry script may change to any user. Only the task can reach the pipe.
-        if plan.hasImage || number == 0 { try stream.setPermissions(0o666) }
-      }
+      let status = try stream.status()
+      if isInRoot && status.isNullDevice { try takeOwnNull(at: number) }
+      guard let account, status.kind == .fifo else { continue }
+
+      // Without this the task could write to its streams but not open /dev/stdout or /dev/stdin.
+      if number > 0 { try stream.setOwner(uid: hostID(account.uid), gid: hostID(account.gid)) }
+      // An image's entry script may change to any user. Only the task can reach the pipe.
+      if plan.hasImage || number == 0 { try stream.setPermissions(0o666) }
     }
   }
 
-  /// Streams that are the host's /dev/null become the task's: by the host's a task of root could change the mode of the
+  /// A stream that is the host's /dev/null becomes the task's: by the host's a task of root could change the mode of the
   /// node that everybody has.
-  private func takeOwnNull() throws(SystemError) {
-    for number: Int32 in 0...2 {
-      let status = try FileDescriptor.duplicate(of: number).status()
-      guard status.kind == .characterDevice, (status.deviceMajor, status.deviceMinor) == (1, 3) else { continue }
-      let own = try openInRoot(nullPath, [.readWrite, .noControllingTerminal])
-      // A container's job may have mounted something else there.
-      let found = try own.status()
-      guard found.kind == .characterDevice, (found.deviceMajor, found.deviceMinor) == (1, 3) else {
-        throw SystemError("open", nullPath, .noDevice, advice: "a mount of the job covers it: remove that mount")
-      }
-      try CurrentProcess.place(own.number, at: number)
+  private func takeOwnNull(at number: Int32) throws(SystemError) {
+    let own = try openInRoot(nullPath, [.readWrite, .noControllingTerminal])
+    // A container's job may have mounted something else there.
+    guard try own.status().isNullDevice else {
+      throw SystemError("open", nullPath, .noDevice, advice: "a mount of the job covers it: remove that mount")
     }
+    try CurrentProcess.place(own.number, at: number)
   }
 
   func becomeUser() throws(SystemError) {
@@ -211,4 +207,8 @@ extension Child {
     if resources.runsFileTool { try rules.allow(file: Self.programDescriptor) }
     try rules.restrictSelf()
   }
+}
+
+extension FileStatus {
+  fileprivate var isNullDevice: Bool { kind == .characterDevice && (deviceMajor, deviceMinor) == (1, 3) }
 }

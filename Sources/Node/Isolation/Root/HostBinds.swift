@@ -61,7 +61,8 @@ extension Child {
     // The kernel refuses the map of a user who is in hundreds of groups.
     bindNamespaces[wanted] = try? OpenFile(
       UserNamespaceHelper(owner: ids.firstID).open(map: owners.text, groups: groups.text, proc: proc.descriptor))
-    countProcessesAfresh()
+    // A spare does this once, when it has made everything.
+    if !notes.areKeptBack { countProcessesAfresh() }
     return bindNamespaces[wanted]
   }
 

@@ -77,6 +77,13 @@ import Testing
     #expect(try fileNames(in: folder.file("task")) == ["local"])
   }
 
+  @Test func onlyEntriesThatTheHostLacksAreDropped() throws {
+    try FileDescriptor.open(folder.file("opt")).makeSymbolicLink("dangling", to: "nothing")
+    let present = [ChrootEntry(folder.file("opt/app"), "/app"), ChrootEntry(folder.file("opt/dangling"), "/link")]
+
+    #expect(root([ChrootEntry(folder.file("missing"), "/missing")] + present).resolvedEntries == present)
+  }
+
   @Test func aTaskWhoseSnapshotFailsStartsAndIsTold() async throws {
     let settings = TaskRoots.Settings(
       stateDirectory: folder.file("task/local/file"), otherDirectories: [], copiesLargeDirectories: nil)
