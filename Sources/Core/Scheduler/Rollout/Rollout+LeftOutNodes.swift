@@ -13,6 +13,7 @@ extension Rollout {
   ) {
     let leftOutBefore = Set(previous?.leftOutNodes ?? [])
     let isUnderWay = state.currentDeployment(ofJob: job.storedKey)?.isActive == true
+    let inconclusive: UInt64? = previous?.versionWithUntriedValue(among: instances)
 
     let down = instances.filter { last in
       // The rollout has begun without a record, and has placed this allocation outside of its deployment.
@@ -22,7 +23,8 @@ extension Rollout {
       if leftOutBefore.contains(last.nodeID), last.deploymentID.isNone { return !last.serves(state) }
       if last.hasTurnOnTrial, !last.isRetry(state) { return false }
 
-      return last.isDown(state) && (runsProvenTasks(last, state) || last.hasNeverServedOnNewNode(state))
+      let runsProvenRevision = runsProvenTasks(last, state) && last.version != inconclusive
+      return last.isDown(state) && (runsProvenRevision || last.hasNeverServedOnNewNode(state))
     }
 
     // Stopping a failed allocation, as for a constraint that the next version takes back, has not mended its node.
@@ -48,6 +50,7 @@ extension Rollout {
     let leftOut = Set(leftOutNodes)
     let isUnderWay =
       state.currentDeployment(ofJob: job.storedKey)?.isActive ?? !instances.contains { $0.runs(job) }
+    let inconclusive: UInt64? = versionWithUntriedValue(among: instances)
 
     let down = instances.filter { last in
       if isUnderWay, proven != nil { return leftOut.contains(last.nodeID) && !last.mayServe(state) }
@@ -56,10 +59,24 @@ extension Rollout {
 
       // A restart or a new value has no stored set, and may itself have made a check fail a moment ago.
       return last.isDown(checkGrace: last.healthyDeadline, state)
-        && (leftOut.contains(last.nodeID) || runsProvenTasks(last, state))
+        && (leftOut.contains(last.nodeID) || runsProvenTasks(last, state) && last.version != inconclusive)
     }
 
     return Self.nodes(of: down, among: instances, state)
+  }
+
+  /// Fills in `beganWithUntriedValue` as the rollout begins.
+  mutating func noteUntriedValue(among instances: [StoredAllocation], of group: TaskGroup, in job: Job) {
+    // An allocation that is updated in place hands its old value on to the candidate's new allocations.
+    let holders = instances.filter(\.holdsValueBack)
+    beganWithUntriedValue =
+      !holders.isEmpty && holders.allSatisfy { UpdateEffect.needsReplacement($0, toRun: group, of: job) }
+  }
+
+  /// Returns the candidate if it has started with an untried value, and values are still being rolled out. Even the failure of a
+  /// revert then says nothing about its node.
+  private func versionWithUntriedValue(among instances: [StoredAllocation]) -> UInt64? {
+    beganWithUntriedValue && instances.contains(where: \.holdsValueBack) ? candidate : nil
   }
 
   /// Where a group is down on all nodes, that may be an outage of a moment. What still runs then keeps to the budget.
@@ -72,6 +89,8 @@ extension Rollout {
 }
 
 extension StoredAllocation {
+  fileprivate var holdsValueBack: Bool { !isTerminal && !templates.waiting.isEmpty }
+
   /// Such an allocation looks down, but may only have been starting when it got its turn with a template value.
   fileprivate var hasTurnOnTrial: Bool { isOnTrial && hasTemplateTurn }
 

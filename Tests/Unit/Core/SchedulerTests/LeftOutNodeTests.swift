@@ -54,6 +54,34 @@ import Testing
     #expect(web.releases.allSatisfy { $0 == "c" })
   }
 
+  /// - Parameter facts: if the bad version has reached no other node, the revert updates those in place, and gets their old value.
+  @Test(arguments: [true, false], [(true, true), (true, false), (false, true)])
+  func aRevertThatStartedWithAnUntriedValueBlamesNoNode(
+    hasEnded: Bool, facts: (valueComesFirst: Bool, reachesOthers: Bool)
+  ) throws {
+    let (valueComesFirst, reachesOthers) = facts
+    var web = try ServingCluster(ServingCluster.job("a", type: .system), nodes: 5)
+    let broken = reachesOthers ? web.live.map(\.nodeID).max() : web.live.map(\.nodeID).min()
+    try deploy("b", in: &web, hasEnded: hasEnded) { $0 == broken }
+    let serving = web.live.filter { $0.nodeID != broken }
+    try #require(serving.map(\.version) == Array(repeating: reachesOthers ? 1 : 0, count: 4))
+    func setValue() throws {
+      for allocation in serving {
+        try web.report(allocation) {
+          $0.condition?.templates = TemplateStatus()
+          $0.condition?.templates?.waiting = [SourceChange(template: "env", source: "variable", mark: 1)]
+        }
+      }
+    }
+
+    if valueComesFirst { try setValue() }
+    try deploy("a", in: &web, hasEnded: hasEnded) { _ in true }
+    if !valueComesFirst { try setValue() }
+
+    let step = RestartStep(of: try #require(web.stored), among: serving.map(\.id), size: 1, web.cluster.reader)
+    #expect(step.batch.isEmpty == (valueComesFirst && reachesOthers))
+  }
+
   @Test(arguments: [true, false]) func badVersionsTakeOnlyOneNode(hasEnded: Bool) throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system), nodes: 5)
     for release in ["b", "c", "d", "e"] { try deploy(release, in: &web, hasEnded: hasEnded) { _ in true } }
