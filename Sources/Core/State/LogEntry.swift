@@ -110,6 +110,7 @@ public enum LogEntry: Sendable, Equatable {
     case .diskChange: (kind: 86, format: 5)
     case .allocationClientUpdates(let value) where value.updates.contains(where: \.needsFormat5): (kind: 12, format: 5)
     case .allocationClientUpdates(let value): (kind: 12, format: value.updates.contains { $0.condition != nil } ? 4 : 1)
+    case .allocationTransitions(let value) where value.grantsRestart != nil: (kind: 13, format: 6)
     case .allocationTransitions(let value)
     where value.transition.maxParallel != nil || value.transition.targetNodeID != nil: (kind: 13, format: 5)
     case .allocationTransitions(let value) where value.transition.prepare != nil: (kind: 13, format: 4)

@@ -16,6 +16,7 @@ extension LogEntry {
       if format < 3 { value.transition.migrateDisablePlacement = nil }
       if format < 4 { value.transition.prepare = nil }
       if format < 5 { value.transition.maxParallel = nil }
+      if format < 6 { value.grantsRestart = nil }
       return .allocationTransitions(value)
     case .planResult(var value):
       value.removeFields(newerThan: format)

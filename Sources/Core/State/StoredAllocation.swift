@@ -98,6 +98,7 @@ public struct StoredAllocation: Sendable {
     var cpuBeforeResize: Int = 0
     var memoryBeforeResize: Int = 0
     var valuesTriedWhileDown: [SourceChange] = []
+    var hasRestartGrant: Bool = false
 
     mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "RescheduleTracker", &rescheduleTracker)
@@ -120,6 +121,7 @@ public struct StoredAllocation: Sendable {
       v.field(173, "CPUBeforeResize", &cpuBeforeResize)
       v.field(174, "MemoryBeforeResize", &memoryBeforeResize)
       v.field(180, "ValuesTriedWhileDown", &valuesTriedWhileDown)
+      v.field(181, "HasRestartGrant", &hasRestartGrant)
     }
   }
 
@@ -170,6 +172,8 @@ public struct StoredAllocation: Sendable {
   public var templateOrder: TemplateOrder? { rare?.value.templateOrder }
   /// The template values that are not to blame if it fails with them, because it was down before.
   public var valuesTriedWhileDown: [SourceChange] { rare?.value.valuesTriedWhileDown ?? [] }
+  /// Whether the disruption budget has let `job restart` restart it, and its node has yet to report that.
+  public var hasRestartGrant: Bool { rare?.value.hasRestartGrant ?? false }
   /// Whether it restarts with changed templates, or has been told to.
   public var hasTemplateTurn: Bool {
     guard !isTerminal, clientStatus != .unknown, let status = rare?.value.condition.templates else { return false }

@@ -30,6 +30,7 @@ package struct Duties: Sendable {
   private var purged: PurgedJobs = PurgedJobs()
   private var templates: TemplateRollouts = TemplateRollouts()
   private var replacements: ReplacementWatch = .init()
+  private var restarts: RestartGrants = .init()
   private var disks: DiskController = .init()
   /// Returns what is wrong with a plan. Tests replace it, because the scheduler makes no invalid plan on request.
   var validate: @Sendable (PlanResult, State) -> String? = { PlanValidator.problem(of: $0, in: $1) }
@@ -59,6 +60,7 @@ package struct Duties: Sendable {
     purged.begin(state)
     templates.begin(state)
     replacements.begin(state)
+    restarts.begin(state, now: now)
     disks.begin(state)
   }
 
@@ -68,6 +70,7 @@ package struct Duties: Sendable {
     queue.shift(by: step)
     deployments.shift(by: step)
     drains.shift(by: step)
+    restarts.shift(by: step)
     garbage.shift(by: step)
   }
 
@@ -109,6 +112,7 @@ package struct Duties: Sendable {
         deployments.note(allocation.value)
         templates.note(allocation.value)
         replacements.note(allocation.value)
+        restarts.note(allocation.value, now: now)
       case .row(let row) where row.table == .csiVolumes || (row.table == .csiClaims && row.isRemoval):
         drains.markDirty()
       case .row(let row) where row.table == .hostVolumes: drains.markDirty()
@@ -139,6 +143,7 @@ package struct Duties: Sendable {
       let dryRun = DryRun(ClusterSnapshot(state, now: now, features: features), queue: queue)
       if let entry = deployments.next(dryRun, random: &random) { return .propose(entry) }
     }
+    if let entry = restarts.next(state.reader, now: now) { return .propose(entry) }
     if let entry = drains.next(state.reader, now: now, usesStandbys: features.usesStandbys, random: &random) {
       return .propose(entry)
     }
@@ -223,6 +228,7 @@ package struct Duties: Sendable {
     consider(deployments.nextDeadline)
     consider(dependencies.nextDeadline)
     consider(drains.nextDeadline)
+    consider(restarts.nextDeadline)
     consider(launches.nextDeadline)
     consider(garbage.nextDeadline)
     return earliest

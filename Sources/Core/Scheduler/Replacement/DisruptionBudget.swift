@@ -106,7 +106,7 @@ package struct DisruptionBudget {
 
     // Nobody knows when an allocation will be done that is unreachable, or whose data is.
     guard member.availability.isReachable, allocation.missingDisk == nil else { return .steady }
-    if allocation.hasTemplateTurn { return .changing }
+    if allocation.restartsInPlace { return .changing }
     if isAsking { return .steady }
 
     let transition: DesiredTransition = allocation.desiredTransition
@@ -129,7 +129,7 @@ package struct DisruptionBudget {
   private static func worth(of member: Member) -> Int {
     let transition: DesiredTransition = member.allocation.value.desiredTransition
     let isAboutToStop: Bool =
-      member.role == .leaving || member.allocation.value.hasTemplateTurn
+      member.role == .leaving || member.allocation.value.restartsInPlace
       || transition.migrate == true && transition.prepare != true
 
     guard member.availability.serves, !isAboutToStop else { return 0 }
@@ -211,4 +211,9 @@ package struct DisruptionBudget {
     let isDown: Bool = first?.role == .steady
     return isDown ? first?.allocation : headcount.failed ?? first?.allocation
   }
+}
+
+extension StoredAllocation {
+  /// Whether the budget has let its tasks restart, which their states may not show yet.
+  var restartsInPlace: Bool { hasTemplateTurn || hasRestartGrant }
 }

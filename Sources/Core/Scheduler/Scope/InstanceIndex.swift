@@ -162,7 +162,7 @@ struct InstanceIndex: Sendable {
     guard allocation.runs(job) || waitsForItsStep(allocation, in: group) else { return nil }
 
     if job.type == .service {
-      guard allocation.deploymentStatus?.healthy == true, !allocation.hasTemplateTurn,
+      guard allocation.deploymentStatus?.healthy == true, !allocation.restartsInPlace,
         Availability(of: allocation, ignoresChecks: false, state).isAvailable
       else { return nil }
     }

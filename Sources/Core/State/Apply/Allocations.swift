@@ -16,6 +16,9 @@ extension State {
       allocation.clientStatus = update.clientStatus
       allocation.clientDescription = update.clientDescription
       if !update.taskStates.isEmpty { allocation.taskStates = update.taskStates }
+      if allocation.hasRestartGrant, allocation.taskStates != old.value.taskStates {
+        allocation.changeRare { $0.hasRestartGrant = false }
+      }
       if update.networkStatus != nil || !update.allocStates.isEmpty {
         allocation.changeRare { rare in
           if let status = update.networkStatus { rare.networkStatus = status }
@@ -74,6 +77,7 @@ extension State {
         asked.noShutdownDelay ?? allocation.desiredTransition.noShutdownDelay
       allocation.desiredTransition.migrateDisablePlacement =
         asked.migrateDisablePlacement ?? allocation.desiredTransition.migrateDisablePlacement
+      if let isGranted = payload.grantsRestart { allocation.changeRare { $0.hasRestartGrant = isGranted } }
       allocation.allocModifyIndex = reader.index
       put(allocation, replacing: old, &changes)
     }

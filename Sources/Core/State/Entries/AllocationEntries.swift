@@ -88,6 +88,8 @@ public struct AllocationTransitions: Record {
   public var allocations: [Identifier] = []
   /// What is asked of each of them.
   public var transition: DesiredTransition = DesiredTransition()
+  /// Sets or clears `hasRestartGrant` of each of them.
+  public var grantsRestart: Bool?
   /// Made or changed together with this, so that one cannot be there without the other.
   public var evaluations: [Evaluation] = []
 
@@ -99,6 +101,7 @@ public struct AllocationTransitions: Record {
     v.field(1, "Allocations", &allocations)
     v.field(2, "Transition", &transition)
     v.field(3, "Evaluations", &evaluations)
+    v.field(4, "GrantsRestart", &grantsRestart)
   }
 }
 

@@ -88,7 +88,10 @@ let jobRoutes: [Route] = [
   }.measured("job.promote_templates", "job.write"),
   Route(put, "/v1/job/:id*/restart-batch", .server, .namespace(.readJob, .allocLifecycle)) { request, context in
     let body: RestartBatchRequest = try request.requiredBody(RestartBatchRequest.self)
-    return try request.json(try await context.theServer().dryRuns.restartBatch(body, of: request.jobKey))
+    // A caller who cannot restart anything must not hold drains and updates up.
+    let reserves: Bool = request.allows(.allocLifecycle, on: request.jobKey.namespace)
+    return try request.json(
+      try await context.theServer().dryRuns.restartBatch(body, of: request.jobKey, reserves: reserves))
   },
   Route(put, "/v1/job/:id*/revert", .server, .revert) { request, context in
     let body = try request.requiredBody(JobRevertRequest.self)

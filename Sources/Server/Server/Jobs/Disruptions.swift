@@ -1,6 +1,7 @@
 internal import Async
 internal import Codec
 internal import Explain
+internal import Locks
 public import Model
 internal import Scheduler
 public import State
@@ -8,16 +9,37 @@ public import State
 /// Voluntary disruptions that an operator asks for.
 extension DryRuns {
   /// Which allocations may be restarted now. It is decided on the leader's state, so it sees what updates and drains have begun.
-  public func restartBatch(_ request: RestartBatchRequest, of key: JobKey) async throws(ServerError) -> RestartBatch {
+  /// - Parameter reserves: whether the batch uses the disruption budget from now on, and not only once its nodes report the restart.
+  public func restartBatch(_ request: RestartBatchRequest, of key: JobKey, reserves: Bool) async throws(ServerError)
+    -> RestartBatch
+  {
     guard request.batchSize >= 1 else {
       throw ServerError(.invalid, "BatchSize is \(request.batchSize); it must be at least 1")
     }
 
-    return try await run { dryRun, _ throws(ServerError) in
-      let state: StateReader = dryRun.cluster.state.reader
+    @Sendable func batch(in state: StateReader) throws(ServerError) -> RestartBatch {
       guard let job = state.job(key) else { throw ServerError(.notFound, "job not found") }
       return RestartBatch(request, of: job, state)
     }
+
+    // A command that waits asks several times a second, which must not cost an entry of the log each.
+    let preview: RestartBatch = try await run { dryRun, _ throws(ServerError) in
+      try batch(in: dryRun.cluster.state.reader)
+    }
+    guard reserves, !preview.allocations.isEmpty else { return preview }
+
+    // A drain or an update may have taken the budget since.
+    let granted: Mutex<RestartBatch> = Mutex(preview)
+    _ = try await core.propose { state throws(ServerError) in
+      let answer: RestartBatch = try batch(in: state)
+      granted.withLock { $0 = answer }
+
+      var grant: AllocationTransitions = .init()
+      grant.allocations = answer.allocations
+      grant.grantsRestart = true
+      return .allocationTransitions(grant)
+    }
+    return granted.withLock { $0 }
   }
 
   /// Plans the moves, and requests them unless it is a dry run.

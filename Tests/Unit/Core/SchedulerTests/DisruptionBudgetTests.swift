@@ -130,6 +130,49 @@ import Testing
     #expect(step.batch == (phase == .idle ? [old[1].id] : []))
   }
 
+  @Test(arguments: [JobType.service, .system]) func aRestartUsesTheBudgetFromItsGrantUntilItsNodeReports(type: JobType)
+    throws
+  {
+    var web = try ServingCluster(ServingCluster.job("a", type: type, count: 3))
+    let old = web.live
+    func batch() throws -> [Identifier] {
+      RestartStep(of: try #require(web.stored), among: [old[1].id, old[0].id], size: 1, web.cluster.reader).batch
+    }
+
+    var grant = AllocationTransitions()
+    grant.allocations = [old[0].id]
+    grant.grantsRestart = true
+    try web.cluster.apply(.allocationTransitions(grant))
+    #expect(LogEntry.allocationTransitions(grant).format == 6)
+    #expect(LogEntry.allocationTransitions(grant).withoutOptionalFields(newerThan: 5).format == 1)
+
+    // A report that was on its way says nothing of the restart.
+    try web.report(old[0], healthy: true)
+    #expect(try batch() == [old[0].id])
+
+    try web.report(old[0], healthy: true) { $0.taskStates["main"]?.restarts = 1 }
+    #expect(try batch() == [old[1].id])
+  }
+
+  @Test func aMoveThatWasGrantedFirstAsksAgainAfterARestartGrant() throws {
+    var web = try ServingCluster(
+      ServingCluster.job("a", count: 3) { $0.constraints = [makeConstraint("", "distinct_hosts", "true")] })
+    let old = web.live
+    try web.beginDrain(old[0].nodeID)
+
+    var grant = AllocationTransitions()
+    grant.allocations = [old[1].id]
+    grant.grantsRestart = true
+    try web.cluster.apply(.allocationTransitions(grant))
+    try web.move([old[0].id])
+    #expect(web.isLive(old[0]))
+
+    grant.grantsRestart = false
+    try web.cluster.apply(.allocationTransitions(grant))
+    try web.evaluate()
+    #expect(!web.isLive(old[0]))
+  }
+
   @Test(arguments: [ReportedCheck.Status.pending, .critical])
   func onlyAFailedCheckShowsThatAStopTakesNothingAway(status: ReportedCheck.Status) throws {
     var web = try ServingCluster(ServingCluster.job("a", count: 3))

@@ -71,6 +71,28 @@ import Transport
     try await server.remove()
   }
 
+  @Test(arguments: [true, false]) func aDrainWaitsUntilAnUnusedRestartGrantExpires(reserves: Bool) async throws {
+    let server = try await TestServer()
+    let (first, second) = (try await FakeNode(server, "first"), try await FakeNode(server, "second"))
+    var job = service("web", count: 2)
+    job.constraints = [Constraint.with { ($0.operand, $0.rTarget) = ("distinct_hosts", "true") }]
+    try await server.run(job)
+    for node in [first, second] { try await node.runAll(server, healthy: true) }
+
+    let request = RestartBatchRequest.with { $0.allocations = on(server, first).map(\.id) }
+    let batch = try await server.server.dryRuns.restartBatch(request, of: JobKey("default", "web"), reserves: reserves)
+    #expect(batch.allocations.count == 1)
+
+    try await drain(server, second)
+    try await server.pass(.seconds(9))
+    #expect(server.running("web").count == (reserves ? 2 : 1))
+
+    try await server.pass(.seconds(2))
+    #expect(server.running("web").map(\.nodeID) == [first.id])
+    for node in [first, second] { await node.close() }
+    try await server.remove()
+  }
+
   @Test func theDrainIsCompleteWhenTheClientHasReportedTheEnds() async throws {
     let (server, full, empty) = try await started(service("web", count: 1))
     try await drain(server, full)
