@@ -157,7 +157,7 @@ struct HostView {
   /// Blocks.
   init(agentDirectories: [String]) {
     mounts = MountTable()
-    self.agentDirectories = agentDirectories.map(\.realPath).filter(\.isDirectory).flatMap(mounts.paths)
+    self.agentDirectories = agentDirectories.compactMap(\.realDirectory).flatMap(mounts.paths)
   }
 
   /// The mount points below a directory, except the agent's own, such as the disks of allocations.

@@ -27,6 +27,7 @@ public final class TaskRoots: Sendable {
     /// The needs for which no current snapshot exists.
     var unmet: [RootLayout.Need] = []
     var notes: [String] = []
+    var hasRuntimes: Bool = false
   }
 
   let snapshots: HostSnapshots
@@ -74,23 +75,28 @@ public final class TaskRoots: Sendable {
     guard let root = sandbox.root else { return (sandbox, []) }
     let askedAt = Clock.monotonicNanoseconds
 
+    let homes = Set(runtimes.withLock { $0 } + [runtime].compactMap { $0 }).sorted()
+
+    // The runtimes come second, because one that lies in a snapshot needs no other.
+    @Sendable func placingRuntimes(in draft: Draft) -> Draft {
+      var draft = draft
+      draft.unmet = draft.layout.placeRuntimes(homes, ownRuntime: runtime)
+      draft.hasRuntimes = true
+      return takeCurrent(draft, for: task, since: askedAt)
+    }
+
     var draft = await pool.run { [self] in
       let host = HostView(agentDirectories: settings.agentDirectories)
       var draft = Draft(layout: RootLayout(of: sandbox, root: root, on: host))
       draft.unmet = draft.layout.chooseForms(
         copiesEverything: settings.copiesLargeDirectories == true, isStrict: isStrict, survey: survey)
-      return takeCurrent(draft, for: task, since: askedAt)
+      draft = takeCurrent(draft, for: task, since: askedAt)
+      return draft.unmet.isEmpty ? placingRuntimes(in: draft) : draft
     }
     draft = await makeMissing(draft, for: task, since: askedAt)
 
-    // The runtimes come second, because one that lies in a snapshot needs no other.
-    let homes = Set(runtimes.withLock { $0 } + [runtime].compactMap { $0 }).sorted()
-    if !homes.isEmpty {
-      draft = await pool.run { [self, draft] in
-        var draft = draft
-        draft.unmet = draft.layout.placeRuntimes(homes, ownRuntime: runtime)
-        return takeCurrent(draft, for: task, since: askedAt)
-      }
+    if !draft.hasRuntimes {
+      draft = await pool.run { [draft] in placingRuntimes(in: draft) }
       draft = await makeMissing(draft, for: task, since: askedAt)
     }
     return (draft.layout.sandbox, draft.notes)

@@ -220,8 +220,8 @@ final class HostSnapshots: Sendable {
     if wasScheduled { return }
 
     Task {
-      // Snapshots expire by time, so they are looked at several times within that period.
-      await sleep(for: .nanoseconds(lingerNanoseconds / 4))
+      // Snapshots expire by time, so they are looked at twice within that period.
+      await sleep(for: .nanoseconds(lingerNanoseconds / 2))
       state.withLock { $0.isSweepScheduled = false }
       if !closing.isCancelled { upkeep.submit { self.sweep() } }
     }

@@ -37,9 +37,13 @@ final class DirectoryHook: EarlyTaskHook {
       ? []
       : task.spec.volumeMounts.compactMap { $0.destination.map { interpolation($0) } }.filter { !$0.isAbsolutePath }
     let runsImage: Bool = task.driver.capabilities.runsImages
-    let account: Account? = ownAccount == nil ? try await Self.accountOnHost(wanted) : ownAccount
+
+    // The account of a default user is in a local file, which is read together with the other work on the disk.
+    let isDefault: Bool = ownAccount == nil && user.isEmpty
+    let named: Account? = ownAccount == nil && !isDefault ? try await Self.accountOnHost(wanted) : ownAccount
     let isStandby: Bool = context.machine.isStandby
     owner = try await context.blocking("build the task's directory") {
+      let account: Account? = isDefault ? try NameService.account(isIsolated ? "nobody" : "root") : named
       let owner = ArtifactOwner(uid: account?.uid ?? 0, gid: account?.gid ?? 0)
       try directory.ensure(isStandby: isStandby)
       try directory.admit(
@@ -51,12 +55,12 @@ final class DirectoryHook: EarlyTaskHook {
       let given = try FileStatus.of(directory.task(name).task)
       return ArtifactOwner(uid: given.uid, gid: given.gid)
     }
-    hostUser = isIsolated || user.isEmpty ? nil : account
+    hostUser = isIsolated || user.isEmpty ? nil : named
   }
 
   private static func accountOnHost(_ user: String) async throws(HookFailure) -> Account? {
     do throws(DriverError) {
-      return try await NameService.awaitAccount(user.isEmpty ? "root" : String(user.prefix { $0 != ":" }))
+      return try await NameService.awaitAccount(String(user.prefix { $0 != ":" }))
     } catch {
       throw HookFailure(error.message, isTemporary: true)
     }

@@ -11,28 +11,33 @@ final class RootHook: TaskHook {
 
   /// The driver's check then sees a downloaded command as the start will.
   func prepare(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) -> Readiness {
-    try await makeCommandExecutable(of: task, in: context)
+    try await finish(task, completesRoot: false, in: context)
     return .ready
   }
 
   func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
-    try await makeCommandExecutable(of: task, in: context)
-    guard task.isIsolated, !task.driver.capabilities.runsImages else { return }
-    let (directory, name) = (context.directory, task.name)
-    try await context.blocking("build the task's root directory") { try directory.completeRoot(of: name) }
+    try await finish(task, completesRoot: task.isIsolated && !task.driver.capabilities.runsImages, in: context)
   }
 
-  /// Searches the task's own directories in the order in which the driver will.
-  private func makeCommandExecutable(of task: HookTask, in context: isolated any HookContext) async throws(HookFailure)
+  private func finish(_ task: HookTask, completesRoot: Bool, in context: isolated any HookContext)
+    async throws(HookFailure)
   {
-    guard case .string(let text)? = task.spec.config["command"] else { return }
-    let command: String = context.interpolation(for: task)(text)
-    if command.isEmpty { return }
-    let directories = context.directories(of: task.name)
-    let candidates: [String] = command.utf8.contains(UInt8(ascii: "/")) ? [command] : ["local/" + command, command]
-    let places: [TaskPath] = candidates.compactMap { TaskPath($0, directories) }
-    try await context.blocking("let the task run its command \(command)") {
+    let (directory, name) = (context.directory, task.name)
+    let command: String = context.interpolation(for: task)(task.spec.config["command"]?.stringValue ?? "")
+    let places: [TaskPath] = Self.places(of: command, in: context.directories(of: name))
+    guard completesRoot || !places.isEmpty else { return }
+
+    let purpose: String = completesRoot ? "build the task's root directory" : "let the task run its command \(command)"
+    try await context.blocking(purpose) {
       for place in places where try place.makeExecutable() { break }
+      if completesRoot { try directory.completeRoot(of: name) }
     }
+  }
+
+  /// Where the driver will look for a command in the task's own directories, in its order.
+  private static func places(of command: String, in directories: TaskDirectories) -> [TaskPath] {
+    if command.isEmpty { return [] }
+    let candidates: [String] = command.utf8.contains(UInt8(ascii: "/")) ? [command] : ["local/" + command, command]
+    return candidates.compactMap { TaskPath($0, directories) }
   }
 }
