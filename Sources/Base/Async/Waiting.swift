@@ -1,18 +1,24 @@
 internal import Glibc
+internal import Linux
+
+/// The steps of all sleeps end at multiples of this, so that the process wakes once for all of them.
+private let stepGridNanoseconds: Int64 = 5_000_000_000
 
 /// Sleeps. False if the task was cancelled before the time was over.
 @discardableResult
 public func sleep(for duration: Duration) async -> Bool {
   // The runtime keeps the timer and the task of a cancelled sleep until its deadline, so each timeout that is not needed
   // would hold memory for its full length. With steps that double, they stay about as long as the sleep has lasted.
-  var steps = Backoff(first: .seconds(5), limit: .seconds(86_400), jitter: false)
+  var steps = Backoff(first: .nanoseconds(stepGridNanoseconds), limit: .seconds(86_400), jitter: false)
   let duration = max(duration, .zero)
   let started = ContinuousClock.now
 
   var left = duration
   repeat {
+    let step: Duration = steps.next() - .nanoseconds(Linux.Clock.monotonicNanoseconds % stepGridNanoseconds)
+
     // The only error is the cancellation.
-    do { try await Task.sleep(for: min(left, steps.next())) } catch { return false }
+    do { try await Task.sleep(for: min(left, step)) } catch { return false }
     left = duration - started.duration(to: .now)
   } while left > .zero
   return true
