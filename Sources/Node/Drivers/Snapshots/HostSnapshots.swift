@@ -211,8 +211,9 @@ final class HostSnapshots: Sendable {
 
   // MARK: - Removing
 
-  /// Has the unused snapshots removed in a moment.
-  func scheduleSweep() {
+  /// Has the unused snapshots removed, unless a sweep is already scheduled.
+  /// - Parameter delay: in nanoseconds; nil for the time after which a snapshot that is released now expires.
+  func scheduleSweep(after delay: Int64? = nil) {
     let wasScheduled = state.withLock { state in
       defer { state.isSweepScheduled = true }
       return state.isSweepScheduled
@@ -220,8 +221,7 @@ final class HostSnapshots: Sendable {
     if wasScheduled { return }
 
     Task {
-      // Snapshots expire by time, so they are looked at twice within that period.
-      await sleep(for: .nanoseconds(lingerNanoseconds / 2))
+      await sleep(for: .nanoseconds(delay ?? lingerNanoseconds))
       state.withLock { $0.isSweepScheduled = false }
       if !closing.isCancelled { upkeep.submit { self.sweep() } }
     }
@@ -264,7 +264,8 @@ final class HostSnapshots: Sendable {
 
     guard lasts(latest.source.kind) else {
       if isHeld { return }
-      if now - latest.usedAt < lingerNanoseconds && !closing.isCancelled { return scheduleSweep() }
+      let left: Int64 = latest.usedAt + lingerNanoseconds - now
+      if left > 0 && !closing.isCancelled { return scheduleSweep(after: left) }
       return state.withLock { $0.latest[key] = nil }
     }
 
