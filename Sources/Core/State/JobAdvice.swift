@@ -11,7 +11,8 @@ extension StoredJob {
   package var remedyForFailedDeployment: String {
     let remedy = "run a new version of the job"
     let earlier = versions.dropFirst()
-    guard let version = (earlier.first(where: \.stable) ?? earlier.first)?.spec.value.version else { return remedy }
+    let target = earlier.first(where: \.stable) ?? earlier.first { !isUnchanged(by: $0.reverted) }
+    guard let version = target?.spec.value.version else { return remedy }
 
     return "\(remedy), or roll back with `serai job revert \(key.asCommandTarget) \(version)`"
   }

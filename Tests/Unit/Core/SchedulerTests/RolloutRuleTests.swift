@@ -457,6 +457,21 @@ import Testing
     #expect(!web.cluster.reader.retriesUnchangedJob(key))
   }
 
+  @Test func aRevertThatHasFailedCanBeTriedAgain() throws {
+    let key = JobKey("default", "web")
+    var web = try ServingCluster(ServingCluster.job("a"))
+    var stability = JobStability()
+    (stability.namespace, stability.jobID, stability.version, stability.stable) = ("default", "web", 0, true)
+    try web.cluster.apply(.jobStability(stability))
+
+    for (release, isRetried) in [("b", false), ("a", true)] {
+      try web.run(ServingCluster.job(release))
+      try web.prepare()
+      try web.cluster.setDeployment(of: "web", .failed)
+      #expect(web.cluster.reader.retriesUnchangedJob(key) == isRetried)
+    }
+  }
+
   /// Each of the three nodes has one instance, and none has the memory for the new version.
   @Test func anUpdateThatFitsNowhereNamesWhatItsOwnNodeLacksAndCanBeTriedAgain() throws {
     func job(_ release: String, memory: Int) -> Job {
