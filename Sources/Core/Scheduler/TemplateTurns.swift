@@ -172,6 +172,9 @@ public struct TemplateTurns {
     var cause: String = ""
     if taking.isEmpty, let unavailable = budget.unavailable?.value {
       cause = " for allocation \(unavailable.id.description.prefix(8)) to get healthy"
+      if job.runsOnEveryNode, unavailable.isDown(state) {
+        cause += "; if the fault is its node's, drain \"\(unavailable.nodeName)\""
+      }
       if asking.contains(where: \.wasHalted) || unavailable.isDown(state) { cause += remedy }
     } else if taking.isEmpty, let first = asking.first, !budget.permits(stopping: first.id, maxParallel: limit) {
       cause = " for the missing instances; `serai job promote -templates \(first.jobKey.asCommandTarget)` does not wait"

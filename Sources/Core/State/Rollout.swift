@@ -13,8 +13,8 @@ public struct Rollout: Record {
   public var downIndexes: [Int] = []
   /// The nodes on which a system job was already down, ascending. They get the candidate, but nothing waits for them.
   public var leftOutNodes: [Identifier] = []
-  /// Whether a system job's candidate starts with a template value that the earlier allocations were holding back.
-  public var beganWithUntriedValue: Bool = false
+  /// Whether a system job's deployment has failed while no template value was being rolled out.
+  public var hasFailedOnProvenValues: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -26,6 +26,6 @@ public struct Rollout: Record {
     v.field(3, "EstablishedCount", &establishedCount)
     v.field(4, "DownIndexes", &downIndexes)
     v.field(5, "LeftOutNodes", &leftOutNodes)
-    v.field(6, "BeganWithUntriedValue", &beganWithUntriedValue)
+    v.field(6, "HasFailedOnProvenValues", &hasFailedOnProvenValues)
   }
 }

@@ -18,6 +18,7 @@ extension NodePass {
         ? allocations : plan.state.allocations(ofJob: plan.key).filter { $0.value.groupName == group.name }
     }
     record = Rollout(of: group, in: job, among: all, plan.state)
+    if onlySlot == nil { record.noteFailure(among: before.values.map(\.value), of: job, plan.state) }
     guard isDeployed else { return }
 
     // What was placed outside of the deployment stays so, also if it recovers.

@@ -43,7 +43,6 @@ extension Rollout {
 
     if job.runsOnEveryNode {
       leaveOutNodes(among: instances, of: job, after: previous, state)
-      noteUntriedValue(among: instances, of: group, in: job)
     } else if job.rollingUpdate(of: group) != nil {
       noteInstances(earlier, of: group, in: job, state)
     }

@@ -13,7 +13,7 @@ extension Rollout {
   ) {
     let leftOutBefore = Set(previous?.leftOutNodes ?? [])
     let isUnderWay = state.currentDeployment(ofJob: job.storedKey)?.isActive == true
-    let inconclusive: UInt64? = previous?.versionWithUntriedValue(among: instances)
+    let inconclusive: UInt64? = previous?.versionWithUntriedValue(among: instances, state)
 
     let down = instances.filter { last in
       // The rollout has begun without a record, and has placed this allocation outside of its deployment.
@@ -50,7 +50,7 @@ extension Rollout {
     let leftOut = Set(leftOutNodes)
     let isUnderWay =
       state.currentDeployment(ofJob: job.storedKey)?.isActive ?? !instances.contains { $0.runs(job) }
-    let inconclusive: UInt64? = versionWithUntriedValue(among: instances)
+    let inconclusive: UInt64? = versionWithUntriedValue(among: instances, state)
 
     let down = instances.filter { last in
       if isUnderWay, proven != nil { return leftOut.contains(last.nodeID) && !last.mayServe(state) }
@@ -65,18 +65,20 @@ extension Rollout {
     return Self.nodes(of: down, among: instances, state)
   }
 
-  /// Fills in `beganWithUntriedValue` as the rollout begins.
-  mutating func noteUntriedValue(among instances: [StoredAllocation], of group: TaskGroup, in job: Job) {
-    // An allocation that is updated in place hands its old value on to the candidate's new allocations.
-    let holders = instances.filter(\.holdsValueBack)
-    beganWithUntriedValue =
-      !holders.isEmpty && holders.allSatisfy { UpdateEffect.needsReplacement($0, toRun: group, of: job) }
+  /// Fills in `hasFailedOnProvenValues`.
+  mutating func noteFailure(among instances: [StoredAllocation], of job: Job, _ state: StateReader) {
+    let hasFailed = state.currentDeployment(ofJob: job.storedKey)?.status == .failed
+    if hasFailed, !instances.contains(where: \.holdsValueBack) { hasFailedOnProvenValues = true }
   }
 
-  /// Returns the candidate if it has started with an untried value, and values are still being rolled out. Even the failure of a
+  /// Returns the candidate if it may have started with a value that the earlier versions hold back untried. Even the failure of a
   /// revert then says nothing about its node.
-  private func versionWithUntriedValue(among instances: [StoredAllocation]) -> UInt64? {
-    beganWithUntriedValue && instances.contains(where: \.holdsValueBack) ? candidate : nil
+  private func versionWithUntriedValue(among instances: [StoredAllocation], _ state: StateReader) -> UInt64? {
+    if hasFailedOnProvenValues { return nil }
+
+    // An allocation that serves with the candidate hands its old value on to the candidate's new allocations.
+    let holders = instances.filter { $0.holdsValueBack && $0.serves(state) }
+    return holders.isEmpty || holders.contains { $0.version == candidate } ? nil : candidate
   }
 
   /// Where a group is down on all nodes, that may be an outage of a moment. What still runs then keeps to the budget.

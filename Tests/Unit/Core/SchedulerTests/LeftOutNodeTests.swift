@@ -76,10 +76,39 @@ import Testing
 
     if valueComesFirst { try setValue() }
     try deploy("a", in: &web, hasEnded: hasEnded) { _ in true }
+    try web.evaluate()
     if !valueComesFirst { try setValue() }
 
     let step = RestartStep(of: try #require(web.stored), among: serving.map(\.id), size: 1, web.cluster.reader)
     #expect(step.batch.isEmpty == (valueComesFirst && reachesOthers))
+  }
+
+  @Test func aValueThatIsReportedAfterTheRevertHasBegunIsUntriedToo() throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: .system))
+    let broken = try #require(web.live.map(\.nodeID).max())
+    try deploy("b", in: &web, hasEnded: false) { $0 == broken }
+    try web.run(ServingCluster.job("a", type: .system))
+
+    for allocation in web.live where allocation.nodeID != broken {
+      try web.report(allocation) {
+        $0.condition?.templates = TemplateStatus()
+        $0.condition?.templates?.waiting = [SourceChange(template: "env", source: "variable", mark: 1)]
+        $0.condition?.templates?.request = 1
+      }
+    }
+    try deploy("a", in: &web, hasEnded: false) { _ in true }
+    try web.evaluate()
+
+    let turns = try #require(TemplateTurns.ofGroups(of: JobKey("default", "web"), in: web.cluster.reader).first)
+    var entry = TemplateOrders()
+    turns.decide(into: &entry)
+    #expect(entry.orders.isEmpty)
+    #expect(turns.progress?.text.contains("if the fault is its node's, drain") == true)
+
+    try web.beginDrain(broken)
+    for allocation in web.live where allocation.nodeID == broken { try web.cluster.report(allocation.id, .failed) }
+    TemplateTurns.ofGroups(of: JobKey("default", "web"), in: web.cluster.reader).first?.decide(into: &entry)
+    #expect(entry.orders.map(\.verdict) == [.take])
   }
 
   @Test(arguments: [true, false]) func badVersionsTakeOnlyOneNode(hasEnded: Bool) throws {
