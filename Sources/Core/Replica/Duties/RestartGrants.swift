@@ -7,30 +7,31 @@ internal import State
 struct RestartGrants {
   private static let lifetime: Nanoseconds = .seconds(10)
 
-  private var deadlines: [Identifier: Timestamp] = [:]
+  /// By allocation. A grant that is made again has another log index, and gets a new deadline.
+  private var grants: [Identifier: (index: UInt64, deadline: Timestamp)] = [:]
 
-  var nextDeadline: Timestamp? { deadlines.values.min() }
+  var nextDeadline: Timestamp? { grants.values.lazy.map(\.deadline).min() }
 
   mutating func begin(_ state: StateReader, now: Timestamp) {
-    deadlines = [:]
+    grants = [:]
     for (_, allocation) in state.allocations { note(allocation.value, now: now) }
   }
 
   mutating func note(_ allocation: StoredAllocation, now: Timestamp) {
-    if allocation.hasRestartGrant {
-      deadlines[allocation.id] = deadlines[allocation.id] ?? now + Self.lifetime
-    } else if !deadlines.isEmpty {
-      deadlines[allocation.id] = nil
+    if !allocation.hasRestartGrant {
+      if !grants.isEmpty { grants[allocation.id] = nil }
+    } else if grants[allocation.id]?.index != allocation.allocModifyIndex {
+      grants[allocation.id] = (allocation.allocModifyIndex, now + Self.lifetime)
     }
   }
 
-  mutating func shift(by step: Nanoseconds) { deadlines = deadlines.mapValues { $0 + step } }
+  mutating func shift(by step: Nanoseconds) { grants = grants.mapValues { ($0.index, $0.deadline + step) } }
 
   mutating func next(_ state: StateReader, now: Timestamp) -> LogEntry? {
-    if deadlines.isEmpty { return nil }
+    if grants.isEmpty { return nil }
 
-    let expired: [Identifier] = deadlines.filter { $0.value <= now }.keys.sorted()
-    for id in expired { deadlines[id] = nil }
+    let expired: [Identifier] = grants.filter { $0.value.deadline <= now }.keys.sorted()
+    for id in expired { grants[id] = nil }
 
     var withdrawal: AllocationTransitions = .init()
     withdrawal.allocations = expired.filter { state.allocation($0) != nil }

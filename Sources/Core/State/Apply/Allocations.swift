@@ -16,7 +16,7 @@ extension State {
       allocation.clientStatus = update.clientStatus
       allocation.clientDescription = update.clientDescription
       if !update.taskStates.isEmpty { allocation.taskStates = update.taskStates }
-      if allocation.hasRestartGrant, allocation.taskStates != old.value.taskStates {
+      if allocation.hasRestartGrant, allocation.hasOtherRuns(than: old.value) {
         allocation.changeRare { $0.hasRestartGrant = false }
       }
       if update.networkStatus != nil || !update.allocStates.isEmpty {
@@ -203,5 +203,15 @@ extension StoredAllocation {
   fileprivate func isReported(as known: StoredAllocation) -> Bool {
     clientStatus == known.clientStatus && clientDescription == known.clientDescription
       && encodedTaskStates == known.encodedTaskStates && rare?.value == known.rare?.value
+  }
+}
+
+extension StoredAllocation {
+  /// Whether a task has ended or restarted since an earlier report. Its events alone do not show that.
+  fileprivate func hasOtherRuns(than earlier: StoredAllocation) -> Bool {
+    let before: [String: TaskState] = earlier.taskStates
+    return taskStates.contains { name, task in
+      task.state != before[name]?.state || task.restarts != before[name]?.restarts
+    }
   }
 }

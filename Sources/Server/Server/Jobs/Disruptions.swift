@@ -22,6 +22,8 @@ extension DryRuns {
       return RestartBatch(request, of: job, state)
     }
 
+    if reserves { try await withdrawRestartGrants(of: request.finished, in: key) }
+
     // A command that waits asks several times a second, which must not cost an entry of the log each.
     let preview: RestartBatch = try await run { dryRun, _ throws(ServerError) in
       try batch(in: dryRun.cluster.state.reader)
@@ -40,6 +42,20 @@ extension DryRuns {
       return .allocationTransitions(grant)
     }
     return granted.withLock { $0 }
+  }
+
+  private func withdrawRestartGrants(of allocations: [Identifier], in key: JobKey) async throws(ServerError) {
+    @Sendable func granted(_ state: StateReader) -> [Identifier] {
+      allocations.filter { state.allocation($0).map { $0.value.jobKey == key && $0.value.hasRestartGrant } == true }
+    }
+    if granted(reader).isEmpty { return }
+
+    _ = try await core.propose { state in
+      var withdrawal: AllocationTransitions = .init()
+      withdrawal.allocations = Set(granted(state)).sorted()
+      withdrawal.grantsRestart = false
+      return .allocationTransitions(withdrawal)
+    }
   }
 
   /// Plans the moves, and requests them unless it is a dry run.

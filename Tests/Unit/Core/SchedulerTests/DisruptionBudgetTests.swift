@@ -146,8 +146,8 @@ import Testing
     #expect(LogEntry.allocationTransitions(grant).format == 6)
     #expect(LogEntry.allocationTransitions(grant).withoutOptionalFields(newerThan: 5).format == 1)
 
-    // A report that was on its way says nothing of the restart.
-    try web.report(old[0], healthy: true)
+    // An event, such as that of a signal, says nothing of the restart.
+    try web.report(old[0], healthy: true) { $0.taskStates["main"]?.events = [TaskEvent()] }
     #expect(try batch() == [old[0].id])
 
     try web.report(old[0], healthy: true) { $0.taskStates["main"]?.restarts = 1 }

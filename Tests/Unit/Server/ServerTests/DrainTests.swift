@@ -93,6 +93,28 @@ import Transport
     try await server.remove()
   }
 
+  @Test func aRestartGrantIsRenewedByAskingAgainAndEndsWithTheNextBatch() async throws {
+    let (server, full, empty) = try await started(service("web", count: 3))
+    let ids = server.running("web").map(\.id)
+    func ask(_ id: Identifier, after finished: [Identifier] = [], reserves: Bool = true) async throws -> [Identifier] {
+      let request = RestartBatchRequest.with { ($0.allocations, $0.finished) = ([id], finished) }
+      return try await server.server.dryRuns.restartBatch(request, of: JobKey("default", "web"), reserves: reserves)
+        .allocations
+    }
+
+    for _ in 0..<2 {
+      #expect(try await ask(ids[0]) == [ids[0]])
+      try await server.pass(.seconds(6))
+      try await full.beat()
+    }
+    #expect(try await ask(ids[1]).isEmpty)
+    #expect(try await ask(ids[1], after: [ids[0]], reserves: false).isEmpty)
+    #expect(try await ask(ids[1], after: [ids[0]]) == [ids[1]])
+
+    for node in [full, empty] { await node.close() }
+    try await server.remove()
+  }
+
   @Test func theDrainIsCompleteWhenTheClientHasReportedTheEnds() async throws {
     let (server, full, empty) = try await started(service("web", count: 1))
     try await drain(server, full)

@@ -6,6 +6,8 @@ public struct RestartBatchRequest: Record {
   public var allocations: [Identifier] = []
   /// How many instances may be down at a time.
   public var batchSize: Int = 1
+  /// The caller's last batch. An allocation in it whose restart was refused or given up no longer uses the budget.
+  public var finished: [Identifier] = []
 
   /// Every field at its default.
   public init() {}
@@ -14,6 +16,7 @@ public struct RestartBatchRequest: Record {
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "AllocIDs", &allocations)
     v.field(2, "BatchSize", &batchSize)
+    v.field(3, "FinishedAllocIDs", &finished, .omitEmpty)
   }
 }
 

@@ -7,9 +7,9 @@ let jobRestart = Command(
   path: ["job", "restart"], arguments: "<job>", summary: "Restart or reschedule the allocations of a job, in batches",
   details: """
     A batch begins when it leaves no more than -batch-size instances of a service
-    unavailable, counting those of failures, updates and drains. Allocations that
-    do not serve go first. With -reschedule the replacements start without their
-    files, except for volumes and sticky disks.
+    unavailable, counting those of failures, updates and drains, but not those that
+    fit on no node. Allocations that do not serve go first. With -reschedule the
+    replacements start without their files, except for volumes and sticky disks.
 
     Exit status: 0 if every restarted instance is available again, which takes
     min_healthy_time; 1 otherwise, or if the job should run and nothing of it does.
@@ -167,9 +167,10 @@ private struct RestartRun {
     heading("Restarting \(allocations.count) \(allocations.count == 1 ? "allocation" : "allocations")")
     var remaining: [AllocationListStub] = allocations
     var restarted: [(old: AllocationListStub, current: Identifier)] = []
+    var batch: [AllocationListStub] = []
     for number in allocations.indices where !remaining.isEmpty {
       if number > 0, try !proceed() { return 1 }
-      let batch: [AllocationListStub] = try nextBatch(of: remaining, size: size)
+      batch = try nextBatch(of: remaining, after: batch, size: size)
       remaining.removeAll { allocation in batch.contains { $0.id == allocation.id } }
 
       if size > 1, size < allocations.count {
@@ -214,12 +215,15 @@ private struct RestartRun {
   }
 
   /// Waits until the job's disruption budgets let some of them go.
-  private func nextBatch(of remaining: [AllocationListStub], size: Int) throws -> [AllocationListStub] {
+  private func nextBatch(of remaining: [AllocationListStub], after finished: [AllocationListStub], size: Int) throws
+    -> [AllocationListStub]
+  {
     let unchecked: [AllocationListStub] = Array(remaining.prefix(size))
     if invocation.has("force") { return unchecked }
 
     var request: RestartBatchRequest = .init()
     request.allocations = remaining.map(\.id)
+    request.finished = finished.map(\.id)
     request.batchSize = size
     let path: String = "/v1/job/\(remaining[0].jobID.pathEncoded)/restart-batch"
     var reason: String = ""
