@@ -125,8 +125,9 @@ def main() -> None:
             called += tracer.submit(trace_command, [str(program), *words, f"-address=http://{HOST}:{PORT}"], names).result()
 
         done: Path = agent.folder / "done"
-        # A pool's threads end after 3 s without work, and their ends are not what an idle agent does.
-        time.sleep(4)
+        # The agent gives back its pages of code 15 s after its start, and the breakpoints would go with them. By then its pools'
+        # threads have ended too, which is not what an idle agent does.
+        time.sleep(20)
         of_agent = tracer.submit(trace_agent, agent.process.pid, names, done)
         try:
             # Past the slowest of its periodic work.
