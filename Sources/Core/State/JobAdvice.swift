@@ -12,7 +12,13 @@ extension StoredJob {
     let remedy = "run a new version of the job"
     let earlier = versions.dropFirst()
     let target = earlier.first(where: \.stable) ?? earlier.first { !isUnchanged(by: $0.reverted) }
-    guard let version = target?.spec.value.version else { return remedy }
+    guard let target, let version = target.spec.value.version else { return remedy }
+
+    // The same revert again would make no version. A changed `meta` also replaces the instances that the failure has left sick.
+    if isUnchanged(by: target.reverted) {
+      return "its specification has worked as version \(version), so mend what has changed outside the job, "
+        + "then \(remedy), for example with a changed `meta`"
+    }
 
     return "\(remedy), or roll back with `serai job revert \(key.asCommandTarget) \(version)`"
   }

@@ -8,13 +8,6 @@ extension StateReader {
   package func retriesUnchangedJob(_ key: JobKey) -> Bool {
     guard let deployment = currentDeployment(ofJob: key), deployment.status == .failed else { return false }
 
-    // A revert has the specification of a version that has worked, so something else has made it fail.
-    if let stored = job(key), let stable = stored.versions.dropFirst().first(where: \.stable),
-      stored.isUnchanged(by: stable.reverted)
-    {
-      return true
-    }
-
     // The image or the variable that was missing may be there now.
     if deployment.hasFailedToPrepare { return true }
 

@@ -457,18 +457,20 @@ import Testing
     #expect(!web.cluster.reader.retriesUnchangedJob(key))
   }
 
-  @Test func aRevertThatHasFailedCanBeTriedAgain() throws {
+  /// Each further try of a system job's revert would leave one more failed node out, and then stop the job on the next.
+  @Test func aRevertThatHasFailedIsNeitherTriedAgainNorAdvised() throws {
     let key = JobKey("default", "web")
     var web = try ServingCluster(ServingCluster.job("a"))
     var stability = JobStability()
     (stability.namespace, stability.jobID, stability.version, stability.stable) = ("default", "web", 0, true)
     try web.cluster.apply(.jobStability(stability))
 
-    for (release, isRetried) in [("b", false), ("a", true)] {
+    for (release, advice) in [("b", "`serai job revert -namespace default web 0`"), ("a", "with a changed `meta`")] {
       try web.run(ServingCluster.job(release))
       try web.prepare()
       try web.cluster.setDeployment(of: "web", .failed)
-      #expect(web.cluster.reader.retriesUnchangedJob(key) == isRetried)
+      #expect(!web.cluster.reader.retriesUnchangedJob(key))
+      #expect(try #require(web.cluster.reader.job(key)).remedyForFailedDeployment.hasSuffix(advice))
     }
   }
 
