@@ -26,8 +26,8 @@ EVENTS: dict[str, tuple[str, str]] = {
 # About an eighth above what is reached with cgroup v1, which needs more than v2. On a slow host each bridge task also starts
 # a DNS standby, which takes one process and 600 calls.
 LIMITS: dict[str, dict[str, int]] = {
-    "host": {"system calls": 1500, "processes": 5, "mounts": 49},
-    "bridge": {"system calls": 3300, "processes": 8, "mounts": 50},
+    "host": {"system calls": 1500, "processes": 4, "mounts": 49},
+    "bridge": {"system calls": 3300, "processes": 7, "mounts": 50},
     "container": {"system calls": 3900, "processes": 10, "mounts": 45},
 }
 # The first ones make the bridge and the snapshot of /etc.
