@@ -135,17 +135,16 @@ import Testing
   @Test func processorTimeFollowsTheShares() async throws {
     try await Scratch.with { scratch in
       let agent = try await agent(scratch)
-      let loop = "taskset -c 0 sh -c 'while :; do :; done'"
       let shares = ["small": 100, "large": 400]
       for (name, cpu) in shares.sorted(by: { $0.key < $1.key }) {
+        // The last argument tells the loops apart: the cgroup of a task that took a spare does not name its allocation.
+        let loop = "taskset -c 0 sh -c 'while :; do :; done' \(name)"
         try await agent.submit(name, job(name, ["/bin/sh", "-c", loop], resources: "cpu = \(cpu)"))
       }
       func shell(of name: String) async throws -> Int32 {
-        let id = try await agent.allocation(of: name, being: "running").id
+        _ = try await agent.allocation(of: name, being: "running")
         return try await eventually("\(name) computes") {
-          HostProcess.tasks(cgroup: scratch.name).first {
-            $0.arguments.first == "sh" && HostProcess.text("/proc/\($0.pid)/cgroup").contains(id)
-          }?.pid
+          HostProcess.tasks(cgroup: scratch.name).first { $0.arguments.first == "sh" && $0.arguments.last == name }?.pid
         }
       }
       let (small, large) = (try await shell(of: "small"), try await shell(of: "large"))

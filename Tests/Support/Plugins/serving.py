@@ -120,7 +120,10 @@ def serve(name: str, kind: int, schema: Any, config: dict[str, Any], service: st
     )
     server.add_insecure_port("unix:" + path)
     server.start()
-    (FOLDER / f"{name}.pid").write_text(str(os.getpid()))
+    # A test that waits for a restart must not read an empty file.
+    unfinished = FOLDER / f"{name}.{os.getpid()}.new"
+    unfinished.write_text(str(os.getpid()))
+    unfinished.replace(FOLDER / f"{name}.pid")
     print(f"1|2|unix|{path}|grpc", flush=True)
     ended.wait()
     server.stop(0.2).wait()
