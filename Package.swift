@@ -1,8 +1,8 @@
 // swift-tools-version: 6.1
 import PackageDescription
 
-// The layers and what each module is for: Sources/README.md. A test (Tests/Unit/Project/LayoutTests) reads the import lines and
-// fails when a module imports what its row there does not allow; the dependencies below only tell SwiftPM the build order.
+// This is the one list of what each module may import. Sources/README.md says what the modules are for and gives their layers.
+// Tests/Unit/Project/LayoutTests holds the import lines against both.
 
 let strict: [SwiftSetting] = [
   .swiftLanguageMode(.v6),
@@ -54,6 +54,24 @@ func tests(_ folder: String, _ dependencies: [String], path: String? = nil, excl
     path: path ?? "Tests/Unit/\(folder)", exclude: exclude, swiftSettings: strict)
 }
 
+/// A library for tests.
+/// - Parameter folder: below Tests, unless `path` says where else.
+func fixture(_ folder: String, _ dependencies: [String] = [], path: String? = nil) -> Target {
+  .target(
+    name: name(of: folder), dependencies: dependencies.map { .init(stringLiteral: $0) },
+    path: path ?? "Tests/\(folder)", swiftSettings: strict)
+}
+
+/// A program for tests or benchmarks.
+/// - Parameter folder: below Tests, unless `path` says where else.
+func tool(_ folder: String, _ dependencies: [String], path: String? = nil, exclude: [String] = []) -> Target {
+  .executableTarget(
+    name: name(of: folder), dependencies: dependencies.map { .init(stringLiteral: $0) },
+    path: path ?? "Tests/\(folder)", exclude: exclude, swiftSettings: strict)
+}
+
+func shim(_ name: String) -> Target { .target(name: name, path: "CShims/\(name)") }
+
 func library(_ name: String, _ package: String) -> Target {
   .systemLibrary(name: name, path: "CShims/\(name)", pkgConfig: package)
 }
@@ -72,35 +90,35 @@ let shims: [Target] = [
     linkerSettings: [
       .unsafeFlags(wakingFunctions.flatMap { ["-Xlinker", "--wrap=\($0)"] }, .when(configuration: .debug))
     ]),
-  .target(name: "CLinux", path: "CShims/CLinux"),
+  shim("CLinux"),
   .systemLibrary(name: "CNet", path: "CShims/CNet"),
   library("CSeccomp", "libseccomp"),
   library("CCap", "libcap"),
   library("CNetlink", "libnl-3.0"),
   library("CSQLite", "sqlite3"),
-  .target(name: "CMicrohttpd", path: "CShims/CMicrohttpd"),
-  .target(name: "CCurl", path: "CShims/CCurl"),
-  .target(name: "CGnuTLS", path: "CShims/CGnuTLS"),
+  shim("CMicrohttpd"),
+  shim("CCurl"),
+  shim("CGnuTLS"),
   library("CZ", "zlib"),
-  .target(name: "CArchive", path: "CShims/CArchive"),
-  .target(name: "CYAML", path: "CShims/CYAML"),
-  .target(name: "CNghttp2", path: "CShims/CNghttp2"),
+  shim("CArchive"),
+  shim("CYAML"),
+  shim("CNghttp2"),
   .systemLibrary(name: "CTimex", path: "CShims/CTimex"),
-  .target(name: "CHostFiles", path: "CShims/CHostFiles"),
-  .target(name: "CSocketRights", path: "CShims/CSocketRights"),
-  .target(name: "CCallBroker", path: "Sources/Node/Isolation/Broker"),
-  .target(name: "CLoop", path: "CShims/CLoop"),
-  .target(name: "CFileTrees", path: "CShims/CFileTrees"),
-  .target(name: "CTransfer", path: "CShims/CTransfer"),
-  .target(name: "CCommit", path: "CShims/CCommit"),
-  .target(name: "CWebUI", path: "CShims/CWebUI"),
-  .target(name: "CNVML", path: "CShims/CNVML"),
-  .target(name: "CCrypt", path: "CShims/CCrypt"),
+  shim("CHostFiles"),
+  shim("CSocketRights"),
+  .target(name: "CCallBroker", path: "Sources/Node/Sandbox/Isolation/Broker"),
+  shim("CLoop"),
+  shim("CFileTrees"),
+  shim("CTransfer"),
+  shim("CCommit"),
+  shim("CWebUI"),
+  shim("CNVML"),
+  shim("CCrypt"),
   .target(name: "CJemalloc", path: "CShims/CJemalloc", linkerSettings: [.linkedLibrary("jemalloc")]),
 ]
 
 let modules: [Target] = [
-  module("Base/Locks", ["CLockCheck"]),
+  module("Base/Locks"),
   module("Base/Linux", ["CLinux"]),
   module("Base/Async", ["Linux"]),
   module("Base/Net", ["CNet", "Linux"]),
@@ -126,21 +144,20 @@ let modules: [Target] = [
   module("Languages/YAML", ["CYAML"]),
   module("Languages/Cron", ["BaseEncoding"]),
   module("Languages/RegularExpression"),
-  module("Languages/HCL", ["BaseEncoding", "Digests", "RegularExpression", "YAML"]),
+  module("Languages/HCL", ["BaseEncoding", "Codec", "Digests", "RegularExpression", "YAML"]),
   module("Languages/TemplateEngine", ["BaseEncoding", "Codec", "Digests", "Net", "RegularExpression", "TLS", "YAML"]),
   module("Languages/FilterExpression", ["Codec", "RegularExpression"]),
-  module("Languages/HCLSchema", ["Codec", "HCL"]),
-  module("Languages/Jobspec", ["Codec", "HCL", "HCLSchema", "Model"]),
+  module("Languages/Jobspec", ["Codec", "HCL", "Model"]),
 
   module("Core/Raft"),
   module("Core/Model", ["Codec", "Cron"]),
-  module("Core/Gossip", []),
-  module("Core/ACL", ["Codec", "HCL", "HCLSchema", "Model"]),
+  module("Core/Gossip"),
+  module("Core/ACL", ["Codec", "HCL", "Model"]),
   module("Core/State", ["BaseEncoding", "Codec", "Model"]),
   module("Core/Scheduler", ["Codec", "Model", "RegularExpression", "State"]),
   module("Core/PlanValidation", ["Codec", "Model", "State"]),
   module("Core/Explain", ["Codec", "Model", "Scheduler", "State"]),
-  module("Core/Autoscaler", ["Codec", "Explain", "HCL", "HCLSchema", "Model", "Scheduler", "State"]),
+  module("Core/Autoscaler", ["Codec", "Explain", "HCL", "Model", "Scheduler", "State"]),
   module("Core/Notifier", ["Codec"]),
   module("Core/Replica", ["Codec", "Cron", "Explain", "Model", "PlanValidation", "Raft", "Scheduler", "State"]),
 
@@ -156,141 +173,130 @@ let modules: [Target] = [
   module(
     "Server/Notifications",
     [
-      "Async", "Codec", "Explain", "HCLSchema", "HTTP", "Linux", "Log", "Model", "Net", "Notifier", "Scheduler",
-      "Server", "State",
+      "Async", "Codec", "Explain", "HCL", "HTTP", "Linux", "Log", "Model", "Net", "Notifier", "Scheduler", "Server",
+      "State",
     ]),
   module(
     "Server/Autoscaling",
     [
-      "AWS", "Async", "Autoscaler", "BaseEncoding", "Codec", "HCLSchema", "HTTP", "Linux", "Log", "Model", "Server",
-      "State", "Telemetry", "Transport",
+      "AWS", "Async", "Autoscaler", "BaseEncoding", "Codec", "HCL", "HTTP", "Linux", "Log", "Model", "Server", "State",
+      "Telemetry", "Transport",
     ]),
 
   module(
-    "Node/Isolation",
-    ["CCallBroker", "CCap", "CHostFiles", "CSeccomp", "CSocketRights", "Codec", "FileTrees", "Linux"],
-    exclude: ["Broker"]),
-  module("Node/Netlink", ["CNetlink", "Linux", "Net"]),
-  module("Node/CNI", ["Async", "CNIPlugins", "Codec", "Linux", "Net", "Netlink"]),
-  module("Node/ProxyConfig", ["Codec", "Linux"]),
-  module("Node/Supervisor", ["Async", "Isolation", "Linux"]),
-  module("Node/FileTrees", ["CFileTrees", "CHostFiles", "Linux"]),
+    "Node/Sandbox/Isolation",
+    ["CCallBroker", "CCap", "CHostFiles", "CSeccomp", "CSocketRights", "Codec", "FileTrees", "Linux"]),
+  module("Node/Sandbox/Supervisor", ["Async", "Isolation", "Linux"]),
+  module("Node/Sandbox/FileTrees", ["CFileTrees", "CHostFiles", "Linux"]),
+
+  module("Node/Devices/Devices", ["Async", "Codec", "Linux", "Model"]),
+  module("Node/Devices/NVIDIA", ["CNVML", "Codec", "Devices", "Linux", "Model", "YAML"]),
+
   module(
-    "Node/Artifact", ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Digests", "FileTrees", "HTTP", "Linux", "Net"]),
+    "Node/Drivers/Artifact",
+    ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Digests", "FileTrees", "HTTP", "Linux", "Net"]),
   module(
-    "Node/Images",
+    "Node/Drivers/Images",
     ["Artifact", "Async", "BaseEncoding", "CArchive", "Codec", "Digests", "FileTrees", "HTTP", "Linux", "Net"]),
   module(
-    "Node/Drivers",
+    "Node/Drivers/Drivers",
     [
       "Async", "BaseEncoding", "Codec", "Devices", "DriverValues", "FileTrees", "Images", "Isolation", "Linux", "Model",
-      "Net",
-      "Supervisor",
+      "Net", "Supervisor",
     ]),
-  module("Node/Devices", ["Async", "Codec", "Linux", "Model"]),
-  module("Node/Proxy", ["Async", "CGnuTLS", "CNet", "CNghttp2", "Codec", "Linux", "Log", "Net", "ProxyConfig"]),
+  module("Node/Drivers/DriverValues", ["Codec"]),
   module(
-    "Node/Plugins", ["Async", "Codec", "Devices", "Drivers", "GRPC", "HCL", "Isolation", "Linux", "Log", "Model"]),
-  module("Node/NVIDIA", ["CNVML", "Codec", "Devices", "Linux", "Model", "YAML"]),
-  module("Node/DriverValues", ["Codec"]),
-  module("Node/Lifecycle", ["Codec", "DriverValues", "Model"]),
-  module(
-    "Node/Workload",
+    "Node/Drivers/DriverManagement",
     [
-      "Async", "CLoop", "Codec", "Cron", "Drivers", "FileTrees", "Isolation", "Lifecycle", "Linux", "Model",
-      "Supervisor",
+      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "Devices", "Drivers", "Fingerprint", "GRPC", "HCL",
+      "Images", "Isolation", "Lifecycle", "Linux", "Log", "Model", "Net", "ProxyConfig", "Supervisor", "Workload",
     ]),
+
+  module("Node/Allocations/Lifecycle", ["Codec", "DriverValues", "Model"]),
   module(
-    "Node/ClientConfig",
+    "Node/Allocations/Workload",
     [
-      "Artifact", "Async", "CNI", "CNIPlugins", "Codec", "ConsulAPI", "HTTP", "Images", "Isolation", "Linux",
-      "LogForwarding", "Model", "Net", "Supervisor", "VaultAPI",
+      "Async", "CLoop", "Codec", "Cron", "Drivers", "FileTrees", "HTTP", "Isolation", "Lifecycle", "Linux", "Log",
+      "Model", "Net", "RegularExpression", "Supervisor",
     ]),
   module(
-    "Node/TaskAccess",
-    ["Async", "Codec", "Drivers", "HTTP", "Linux", "Model", "RegularExpression", "Supervisor", "Workload"]),
-  module("Node/Hooks", ["Async", "Codec", "Drivers", "Lifecycle", "Log", "Model", "Net", "TaskAccess", "Workload"]),
-  module(
-    "Node/ServerConnection",
-    ["Async", "ClientConfig", "Codec", "Linux", "Log", "Model", "Storage", "Transport", "Workload"]),
-  module(
-    "Node/Fingerprint",
-    ["Async", "ClientConfig", "Cloud", "Codec", "Isolation", "Lifecycle", "Linux", "Log", "Model", "Net", "Workload"]),
-  module("Node/Sockaddr", ["Codec", "Fingerprint", "Net", "RegularExpression", "TemplateEngine"]),
-  module(
-    "Node/Templates",
+    "Node/Allocations/Templates",
     [
-      "Async", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "Hooks", "Lifecycle", "Linux", "Log", "Model",
-      "ServerConnection", "Sockaddr", "TaskAccess", "TemplateEngine", "Workload",
+      "Async", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "Fingerprint", "Lifecycle", "Linux", "Log", "Model",
+      "ServerConnection", "TemplateEngine", "Workload",
     ]),
   module(
-    "Node/Secrets",
+    "Node/Allocations/Secrets",
     [
-      "Async", "ClientConfig", "Codec", "Drivers", "HTTP", "Hooks", "Lifecycle", "Linux", "Log", "Model",
-      "ServerConnection", "TemplateEngine", "Templates", "Transport", "VaultAPI", "Workload",
+      "Async", "ClientConfig", "Codec", "Drivers", "HTTP", "Lifecycle", "Linux", "Log", "Model", "ServerConnection",
+      "TemplateEngine", "Templates", "Transport", "VaultAPI", "Workload",
     ]),
   module(
-    "Node/Services",
+    "Node/Allocations/Runner",
     [
-      "Async", "ClientConfig", "Codec", "ConsulAPI", "DNS", "Drivers", "GRPC", "HTTP", "Hooks", "Isolation",
-      "Lifecycle", "Linux",
-      "Log", "Model", "Net", "Netlink", "Secrets", "ServerConnection", "Sockaddr", "Storage", "TaskAccess", "Templates",
+      "Async", "ClientConfig", "Codec", "Cron", "Devices", "DriverManagement", "Drivers", "Isolation", "Lifecycle",
+      "Linux", "Log", "LogForwarding", "Model", "ServerConnection", "Storage", "Supervisor", "Telemetry", "Transfer",
+      "Transport", "Workload",
+    ]),
+
+  module("Node/Network/Netlink", ["CNetlink", "Linux", "Net"]),
+  module("Node/Network/CNI", ["Async", "CNIPlugins", "Codec", "Linux", "Net", "Netlink"]),
+  module("Node/Network/ProxyConfig", ["Codec", "Linux"]),
+  module(
+    "Node/Network/Proxy", ["Async", "CGnuTLS", "CNet", "CNghttp2", "Codec", "Linux", "Log", "Net", "ProxyConfig"]),
+  module(
+    "Node/Network/Services",
+    [
+      "Async", "ClientConfig", "Codec", "ConsulAPI", "DNS", "Drivers", "Fingerprint", "GRPC", "HTTP", "Isolation",
+      "Lifecycle", "Linux", "Log", "Model", "Net", "Netlink", "Secrets", "ServerConnection", "Storage", "Templates",
       "Transport", "Workload",
     ]),
   module(
-    "Node/Mesh",
+    "Node/Network/Networking",
     [
-      "Async", "Codec", "ConsulAPI", "Drivers", "HTTP", "Hooks", "Lifecycle", "Linux", "Log", "Model", "Net",
-      "ProxyConfig", "Secrets", "ServerConnection", "Services", "TLS", "Telemetry", "Transport", "Workload",
+      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "HTTP", "Lifecycle", "Linux",
+      "Log", "Model", "Net", "Netlink", "ProxyConfig", "Secrets", "ServerConnection", "Services", "TLS", "Telemetry",
+      "Transport", "Workload",
     ]),
+
   module(
-    "Node/Networking",
-    [
-      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "Drivers", "Hooks", "Lifecycle", "Linux", "Log", "Model",
-      "Net", "Netlink", "ServerConnection", "Services", "Workload",
-    ]),
-  module(
-    "Node/Transfer",
+    "Node/Storage/Transfer",
     [
       "Artifact", "Async", "CGnuTLS", "CLoop", "CTransfer", "Codec", "Drivers", "FileTrees", "Images", "Isolation",
       "Linux", "Model", "Supervisor", "Transport", "Workload",
     ]),
   module(
-    "Node/Volumes",
+    "Node/Storage/Volumes",
     [
-      "Async", "CSI", "ClientConfig", "Codec", "Drivers", "Hooks", "Isolation", "Lifecycle", "Linux", "Log", "Model",
+      "Async", "ClientConfig", "Codec", "Drivers", "GRPC", "Isolation", "Lifecycle", "Linux", "Log", "Model",
       "ServerConnection", "Storage", "Supervisor", "Transfer", "Transport", "Workload",
     ]),
+
   module(
-    "Node/DriverManagement",
+    "Node/Host/ClientConfig",
     [
-      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "Devices", "Drivers", "Fingerprint", "Images", "Isolation",
-      "Lifecycle", "Linux", "Log", "Model", "Net", "Plugins", "ProxyConfig", "Supervisor", "Workload",
+      "Artifact", "Async", "CNI", "CNIPlugins", "Codec", "ConsulAPI", "HTTP", "Images", "Isolation", "Linux",
+      "LogForwarding", "Model", "Net", "Supervisor", "VaultAPI",
     ]),
   module(
-    "Node/Runner",
+    "Node/Host/ServerConnection",
+    ["Async", "ClientConfig", "Codec", "Linux", "Log", "Model", "Storage", "Transport", "Workload"]),
+  module(
+    "Node/Host/Fingerprint",
     [
-      "Async", "ClientConfig", "Codec", "Cron", "Devices", "DriverManagement", "Drivers", "Hooks", "Isolation",
-      "Lifecycle", "Linux", "Log", "LogForwarding", "Model", "ServerConnection", "Storage", "Supervisor", "TaskAccess",
-      "Telemetry",
-      "Transfer", "Transport", "Workload",
+      "Async", "ClientConfig", "Cloud", "Codec", "Isolation", "Lifecycle", "Linux", "Log", "Model", "Net",
+      "RegularExpression", "TemplateEngine", "Workload",
     ]),
   module(
-    "Node/Features",
+    "Node/Host/Client",
     [
-      "Artifact", "Async", "ClientConfig", "Codec", "Devices", "DriverManagement", "Drivers", "Hooks", "Isolation",
-      "Lifecycle", "Linux", "Log", "LogForwarding", "Mesh", "Model", "Net", "Networking", "Secrets", "ServerConnection",
-      "Services", "Storage", "TaskAccess", "Telemetry", "Templates", "VaultAPI", "Volumes", "Workload",
+      "Artifact", "Async", "ClientConfig", "Codec", "Devices", "DriverManagement", "Drivers", "Fingerprint", "Images",
+      "Isolation", "Lifecycle", "Linux", "Log", "LogForwarding", "Model", "Net", "Networking", "Runner", "Secrets",
+      "ServerConnection", "Services", "Storage", "Supervisor", "Telemetry", "Templates", "Transport", "VaultAPI",
+      "Volumes", "Workload",
     ]),
   module(
-    "Node/Client",
-    [
-      "Async", "ClientConfig", "Codec", "Devices", "DriverManagement", "Features", "Fingerprint", "Images", "Lifecycle",
-      "Linux", "Log", "Model", "Runner", "ServerConnection", "Storage", "Supervisor", "TaskAccess", "Telemetry",
-      "Transport", "Volumes", "Workload",
-    ]),
-  module(
-    "Node/Doctor",
+    "Node/Host/Doctor",
     [
       "CArchive", "CCrypt", "CCurl", "CGnuTLS", "CMicrohttpd", "CNI", "CNIPlugins", "CNghttp2", "CTimex", "CYAML",
       "ClientConfig", "Codec", "Drivers", "Isolation", "Linux", "Supervisor",
@@ -306,7 +312,6 @@ let modules: [Target] = [
   module(
     "Integrations/LogForwarding",
     ["Async", "CNet", "Codec", "HTTP", "Linux", "Log", "Net", "Supervisor", "TLS", "Transport"]),
-  module("Integrations/CSI", ["GRPC", "Model"]),
 
   module("Interface/WebUI", ["CWebUI", "Codec", "HTTP", "Linux"], exclude: ["app"]),
   module(
@@ -314,24 +319,21 @@ let modules: [Target] = [
     [
       "ACL", "Async", "Client", "Codec", "ConsulAPI", "Digests", "Explain", "FilterExpression", "Gossip", "HCL", "HTTP",
       "Images", "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Net", "Scheduler", "Server",
-      "Services", "State", "TLS", "TaskAccess", "Telemetry", "Transfer", "Transport", "Volumes", "Workload",
+      "Services", "State", "TLS", "Telemetry", "Transfer", "Transport", "Volumes", "Workload",
     ]),
   module(
     "Interface/Agent",
     [
       "API", "Artifact", "Async", "Autoscaling", "BaseEncoding", "CCommit", "CNet", "Client", "ClientConfig", "Cloud",
-      "Codec", "ConsulAPI", "Digests", "Doctor", "Drivers", "Fingerprint", "HCL", "HCLSchema", "HTTP", "Images", "JWT",
-      "Linux", "Log", "LogForwarding", "Membership", "Model", "Net", "Notifications", "Replica", "Server", "Services",
-      "Sockaddr",
-      "State", "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
+      "Codec", "ConsulAPI", "Digests", "Doctor", "Drivers", "Fingerprint", "HCL", "HTTP", "Images", "JWT", "Linux",
+      "Log", "LogForwarding", "Membership", "Model", "Net", "Notifications", "Replica", "Server", "Services", "State",
+      "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
     ]),
   module(
     "Interface/CommandLine",
     [
       "ACL", "Artifact", "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "Explain", "FilterExpression", "HCL",
-      "HCLSchema",
-      "HTTP", "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Server", "TLS", "TemplateEngine",
-      "VaultAPI",
+      "HTTP", "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),
@@ -351,7 +353,7 @@ let orderedByUse: [LinkerSetting] = [
 ]
 
 let executables: [Target] = [
-  program("serai", ["Agent", "CommandLine", "CJemalloc"], linker: orderedByUse),
+  program("serai", ["Agent", "CJemalloc", "CommandLine"], linker: orderedByUse),
   program("serai-device-nvidia", ["NVIDIA"]),
   program("serai-proxy", ["Proxy"]),
   program("serai-supervisor", ["Supervisor"], linker: staticInRelease),
@@ -360,76 +362,45 @@ let executables: [Target] = [
 
 /// Programs and parts that tests and benchmarks drive; nothing of them is installed.
 let testPrograms: [Target] = [
-  .target(
-    name: "Simulation",
-    dependencies: [
+  fixture(
+    "Simulation",
+    [
       "Autoscaler", "Codec", "Drivers", "Explain", "Gossip", "HCL", "Jobspec", "Lifecycle", "Linux", "Model",
-      "Promises", "Raft",
-      "Replica", "Scheduler", "SeededRandom", "State", "Workload",
-    ],
-    path: "Tests/Simulation/Simulator", swiftSettings: strict),
-  .target(
-    name: "Promises", dependencies: ["Codec", "SeededRandom"], path: "Tests/Simulation/Promises", swiftSettings: strict),
-  .target(name: "SeededRandom", path: "Tests/Support/SeededRandom", swiftSettings: strict),
-  .target(name: "TestOracles", path: "Tests/Support/TestOracles", swiftSettings: strict),
+      "Promises", "Raft", "Replica", "Scheduler", "SeededRandom", "State", "Workload",
+    ], path: "Tests/Simulation/Simulator"),
+  fixture("Simulation/Promises", ["Codec", "SeededRandom"]),
+  fixture("Support/SeededRandom"),
+  fixture("Support/TestOracles"),
   .target(name: "CTunnel", path: "Tests/Support/CTunnel"),
-  .target(
-    name: "TestJobfiles", dependencies: ["HCL", "Jobspec", "Model"], path: "Tests/Support/TestJobfiles",
-    swiftSettings: strict),
-  .executableTarget(
-    name: "serai-sim", dependencies: ["Simulation"], path: "Tests/Simulation/serai-sim", swiftSettings: strict),
-  .target(
-    name: "IsolationAttempts", dependencies: ["Linux"], path: "Tests/Isolation/Attempts", swiftSettings: strict),
-  .target(
-    name: "HCLOracleProtocol", dependencies: ["HCL", "SeededRandom"], path: "Tests/Conformance/HCLOracleProtocol",
-    swiftSettings: strict
-  ),
-  .executableTarget(
-    name: "serai-hcl", dependencies: ["HCLOracleProtocol"], path: "Tests/Conformance/serai-hcl", swiftSettings: strict),
-  .executableTarget(
-    name: "codec-bench", dependencies: ["Codec", "Model"], path: "Tests/Benchmarks/codec", swiftSettings: strict),
-  .executableTarget(
-    name: "serai-bench",
-    dependencies: [
+  fixture("Support/TestJobfiles", ["Codec", "HCL", "Jobspec", "Model"]),
+  tool("Simulation/serai-sim", ["Simulation"]),
+  fixture("IsolationAttempts", ["Linux"], path: "Tests/Isolation/Attempts"),
+  fixture("Conformance/HCLOracleProtocol", ["HCL", "SeededRandom"]),
+  tool("Conformance/serai-hcl", ["HCLOracleProtocol"]),
+  tool("codec-bench", ["Codec", "Model"], path: "Tests/Benchmarks/codec"),
+  tool(
+    "Benchmarks/serai-bench",
+    [
       "Async", "Codec", "Drivers", "HTTP", "Isolation", "Linux", "Log", "Model", "Scheduler", "ServerConnection",
       "State", "Supervisor", "TLS", "Templates", "Transport",
-    ],
-    path: "Tests/Benchmarks/serai-bench", swiftSettings: strict),
-  .executableTarget(
-    name: "net-bench", dependencies: ["HTTP", "Transport"], path: "Tests/Benchmarks/net-bench", swiftSettings: strict),
-  .executableTarget(
-    name: "cni-bench", dependencies: ["CNI", "CNIPlugins", "Linux", "Net", "Netlink"],
-    path: "Tests/Benchmarks/cni-bench",
-    swiftSettings: strict),
-  .executableTarget(
-    name: "isolation-bench", dependencies: ["Supervisor", "Isolation", "Linux"],
-    path: "Tests/Benchmarks/isolation-bench",
-    exclude: ["stamp.c"], swiftSettings: strict),
-  .executableTarget(
-    name: "serai-device-test", dependencies: ["Devices", "Model", "Codec", "Linux"],
-    path: "Tests/Support/serai-device-test",
-    swiftSettings: strict),
-  .executableTarget(
-    name: "serai-hcldec", dependencies: ["HCL", "Linux"], path: "Tests/Conformance/serai-hcldec", swiftSettings: strict),
-  .target(
-    name: "TemplateOracleProtocol", dependencies: ["SeededRandom", "TemplateEngine", "TestOracles"],
-    path: "Tests/Conformance/TemplateOracleProtocol",
-    swiftSettings: strict),
-  .executableTarget(
-    name: "serai-template", dependencies: ["TemplateEngine", "TemplateOracleProtocol"],
-    path: "Tests/Conformance/serai-template",
-    swiftSettings: strict),
-  .executableTarget(
-    name: "serai-scheduler-bench",
-    dependencies: ["PlanValidation", "Replica", "Raft", "Scheduler", "State", "Storage", "Model", "Codec"],
-    path: "Tests/Benchmarks/serai-scheduler-bench", swiftSettings: strict),
+    ]),
+  tool("Benchmarks/net-bench", ["HTTP", "Transport"]),
+  tool("Benchmarks/cni-bench", ["CNI", "CNIPlugins", "Linux", "Netlink"]),
+  tool("Benchmarks/isolation-bench", ["Isolation", "Linux", "Supervisor"], exclude: ["stamp.c"]),
+  tool("Support/serai-device-test", ["Codec", "Devices", "Linux", "Model"]),
+  tool("Conformance/serai-hcldec", ["HCL", "Linux"]),
+  fixture("Conformance/TemplateOracleProtocol", ["SeededRandom", "TemplateEngine"]),
+  tool("Conformance/serai-template", ["TemplateEngine", "TemplateOracleProtocol"]),
+  tool(
+    "Benchmarks/serai-scheduler-bench",
+    ["Codec", "Model", "PlanValidation", "Raft", "Replica", "Scheduler", "State", "Storage"]),
 ]
 
 let testTargets: [Target] = [
   // A test target, because it imports Testing, which static builds do not have.
   tests("TestKit", ["Async", "Linux", "SeededRandom"], path: "Tests/Support/TestKit"),
 
-  tests("Base/AsyncTests", ["Async", "Linux"]),
+  tests("Base/AsyncTests", ["Async", "Linux", "Locks"]),
   tests("Base/NetTests", ["Linux", "Net"]),
   tests("Base/LogTests", ["Log", "TestKit"]),
   tests("Base/TelemetryTests", ["Telemetry"]),
@@ -477,124 +448,154 @@ let testTargets: [Target] = [
       "Server", "ServerConnection", "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
     ]),
 
-  tests("Node/ProxyTests", ["CNet", "Codec", "Linux", "Net", "Proxy", "ProxyConfig", "TestKit", "serai-proxy"]),
-  tests("Node/IsolationTests", ["Isolation", "Linux", "TestKit"]),
-  tests("Node/CNITests", ["CNI", "CNIPlugins", "Codec", "Linux", "Net", "Netlink", "TestKit", "serai-cni"]),
-  tests("Node/FileTreesTests", ["FileTrees", "Linux", "TestKit"]),
+  tests("Node/Sandbox/IsolationTests", ["Isolation", "Linux", "TestKit"]),
+  tests("Node/Sandbox/FileTreesTests", ["FileTrees", "Linux", "TestKit"]),
+
+  tests("Node/Devices/DevicesTests", ["Codec", "Devices", "Linux", "Model", "TestKit"]),
+  tests("Node/Devices/NVIDIATests", ["Codec", "Devices", "Linux", "Model", "NVIDIA", "TestKit"]),
+
   tests(
-    "Node/ArtifactTests",
+    "Node/Drivers/ArtifactTests",
     ["Artifact", "BaseEncoding", "CArchive", "CJemalloc", "Digests", "HTTP", "Linux", "TLS", "TestKit"]),
-  tests("Node/ImagesTests", ["Codec", "HTTP", "Images", "Linux", "TestKit"]),
+  tests("Node/Drivers/ImagesTests", ["Codec", "HTTP", "Images", "Linux", "TestKit"]),
   tests(
-    "Node/DriversTests",
+    "Node/Drivers/DriversTests",
     ["Codec", "Devices", "Drivers", "Images", "Isolation", "Linux", "Model", "Supervisor", "TestKit"]),
   tests(
-    "Node/ClientTests",
+    "Node/Drivers/DriverManagementTests",
+    ["Codec", "Devices", "DriverManagement", "GRPC", "HCL", "Isolation", "Linux", "Model", "TestKit"]),
+
+  tests(
+    "Node/Allocations/WorkloadTests",
+    ["Codec", "Drivers", "Isolation", "Linux", "Model", "Supervisor", "TestKit", "Workload"]),
+  tests("Node/Allocations/LifecycleTests", ["Codec", "Drivers", "Lifecycle", "Model", "TestJobfiles"]),
+  tests("Node/Allocations/RunnerTests", ["Codec", "Linux", "Model", "Runner", "Storage", "TestKit"]),
+  tests(
+    "Node/Allocations/TemplatesTests",
+    ["Codec", "Linux", "Model", "TemplateEngine", "Templates", "TestKit", "Workload"]),
+  tests(
+    "Node/Allocations/SecretsTests",
+    ["Async", "Codec", "Lifecycle", "Log", "Model", "Secrets", "TemplateEngine", "Templates", "VaultAPI", "Workload"]),
+
+  tests("Node/Network/ProxyTests", ["CNet", "Codec", "Linux", "Net", "Proxy", "ProxyConfig", "TestKit"]),
+  tests("Node/Network/CNITests", ["CNI", "CNIPlugins", "Codec", "Linux", "Net", "Netlink", "TestKit"]),
+  tests(
+    "Node/Network/NetworkingTests",
     [
-      "Artifact", "Client", "ClientConfig", "Codec", "Features", "Hooks", "Isolation", "Lifecycle", "Linux", "Log",
-      "Model", "Runner", "ServerConnection", "Storage", "Supervisor", "TaskAccess", "TestJobfiles", "TestKit",
-      "Transport", "Workload", "serai-supervisor",
-    ]),
-  tests("Node/DriverManagementTests", ["Codec", "Devices", "DriverManagement", "Linux", "Model", "TestKit"]),
-  tests("Node/WorkloadTests", ["Drivers", "Linux", "Model", "Supervisor", "TestKit", "Workload"]),
-  tests(
-    "Node/TaskAccessTests", ["Codec", "Drivers", "Isolation", "Linux", "Model", "Supervisor", "TaskAccess", "Workload"]),
-  tests("Node/LifecycleTests", ["Codec", "Drivers", "Lifecycle", "Model", "TestJobfiles"]),
-  tests(
-    "Node/NetworkingTests",
-    [
-      "CNI", "CNIPlugins", "ClientConfig", "Codec", "Drivers", "Model", "Net", "Netlink", "Networking", "Services",
-      "TestJobfiles", "Workload",
+      "CNI", "CNIPlugins", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "Model", "Net", "Netlink", "Networking",
+      "ProxyConfig", "Services", "TestJobfiles", "Workload",
     ]),
   tests(
-    "Node/ServicesTests",
+    "Node/Network/ServicesTests",
     [
       "Codec", "ConsulAPI", "DNS", "Lifecycle", "Linux", "Log", "Model", "Net", "Netlink", "ServerConnection",
       "Services", "TemplateEngine", "Templates", "TestJobfiles", "TestKit", "Workload",
     ]),
-  tests("Node/ClientConfigTests", ["Async", "ClientConfig", "Codec", "Isolation", "Linux", "Model", "Supervisor"]),
+
   tests(
-    "Node/TransferTests", ["Async", "Codec", "FileTrees", "Linux", "Model", "TestKit", "Transfer", "Workload"],
+    "Node/Storage/TransferTests", ["Async", "Codec", "FileTrees", "Linux", "Model", "TestKit", "Transfer", "Workload"],
     exclude: ["generated_tree.py"]),
-  tests("Node/RunnerTests", ["Codec", "Linux", "Model", "Runner", "Storage", "TestKit", "Workload"]),
-  tests("Node/TemplatesTests", ["Codec", "Linux", "Model", "TemplateEngine", "Templates", "TestKit", "Workload"]),
-  tests("Node/FingerprintTests", ["ClientConfig", "Codec", "Fingerprint", "Linux", "Model", "TestKit", "Workload"]),
-  tests("Node/MeshTests", ["Codec", "ConsulAPI", "Mesh", "Model", "ProxyConfig", "Workload"]),
-  tests("Node/ServerConnectionTests", ["Async", "Codec", "Model", "ServerConnection"]),
-  tests("Node/SockaddrTests", ["Net", "Sockaddr"]),
-  tests("Node/VolumesTests", ["Codec", "Drivers", "Linux", "Model", "TestKit", "Volumes", "Workload"]),
+  tests("Node/Storage/VolumesTests", ["Codec", "Drivers", "Linux", "Model", "TestKit", "Volumes", "Workload"]),
+
   tests(
-    "Node/SecretsTests",
-    ["Async", "Codec", "Lifecycle", "Log", "Model", "Secrets", "TemplateEngine", "Templates", "VaultAPI", "Workload"]),
-  tests("Node/DoctorTests", ["ClientConfig", "Doctor", "Linux", "TestKit"]),
-  tests("Node/DevicesTests", ["Codec", "Devices", "Linux", "Model", "TestKit", "serai-device-test"]),
-  tests("Node/PluginsTests", ["Codec", "GRPC", "HCL", "Isolation", "Plugins", "TestKit"]),
-  tests("Node/NVIDIATests", ["Codec", "Devices", "Linux", "Model", "NVIDIA", "TestKit"]),
+    "Node/Host/ClientTests",
+    [
+      "Artifact", "Client", "ClientConfig", "Codec", "Isolation", "Lifecycle", "Linux", "Log", "Model", "Runner",
+      "ServerConnection", "Storage", "Supervisor", "TestJobfiles", "TestKit", "Transport", "Workload",
+    ]),
+  tests(
+    "Node/Host/ClientConfigTests", ["Async", "ClientConfig", "Codec", "Isolation", "Linux", "Model", "Supervisor"]),
+  tests(
+    "Node/Host/FingerprintTests",
+    ["ClientConfig", "Codec", "Fingerprint", "Linux", "Model", "Net", "TestKit", "Workload"]),
+  tests("Node/Host/ServerConnectionTests", ["Codec", "Model", "ServerConnection"]),
+  tests("Node/Host/DoctorTests", ["ClientConfig", "Doctor", "Linux", "TestKit"]),
 
   tests("Integrations/LoginTests", ["BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Login", "Model", "TestKit"]),
   tests("Integrations/LogForwardingTests", ["Codec", "HTTP", "Linux", "Log", "LogForwarding", "TestKit"]),
   tests(
     "Integrations/CloudTests", ["AWS", "BaseEncoding", "Cloud", "Codec", "Digests", "HTTP", "JWT", "Linux", "TestKit"]),
 
-  tests("Interface/CommandLineTests", ["Codec", "CommandLine", "HTTP", "Linux", "Model", "TLS", "TestKit"]),
+  tests("Interface/CommandLineTests", ["Codec", "CommandLine", "HCL", "HTTP", "Linux", "Model", "TLS", "TestKit"]),
   tests("Interface/WebUITests", ["Codec", "HTTP", "WebUI"]),
   tests(
     "Interface/APITests",
-    ["API", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Server", "State", "TestKit", "Transport"]),
+    [
+      "ACL", "API", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Server", "State", "TestKit",
+      "Transport",
+    ]),
   tests(
     "Interface/AgentTests",
     [
       "Agent", "ClientConfig", "Codec", "ConsulAPI", "HCL", "Linux", "Log", "Model", "Server", "TLS", "Telemetry",
-      "TestKit",
-      "VaultAPI",
+      "TestKit", "VaultAPI",
     ]),
 
   tests("Project/LayoutTests", ["Linux", "TestKit"]),
   tests(
     "Project/DocumentationTests",
     [
-      "API", "Agent", "Codec", "CommandLine", "Drivers", "HCL", "HCLSchema", "HTTP", "Jobspec", "Linux", "Model",
-      "TestKit", "VaultAPI",
+      "API", "Agent", "Codec", "CommandLine", "Drivers", "HCL", "HTTP", "Jobspec", "Linux", "Model", "TestKit",
+      "VaultAPI",
     ],
     exclude: ["Data"]),
 
   tests(
     "IntegrationTests",
     [
-      "Async", "BaseEncoding", "CTunnel", "Codec", "HTTP", "Images", "Isolation", "IsolationAttempts", "Linux", "Model",
-      "Simulation", "TestKit", "Transport", "serai", "serai-cni", "serai-device-nvidia", "serai-device-test",
-      "serai-proxy", "serai-sim", "serai-supervisor",
+      "ACL", "API", "Async", "BaseEncoding", "CTunnel", "Client", "Codec", "HTTP", "Images", "Isolation",
+      "IsolationAttempts", "Linux", "Log", "Model", "Net", "SeededRandom", "Server", "Simulation", "TestKit",
+      "Transport",
     ], path: "Tests/Integration"),
   tests(
-    "SupervisorTests",
-    ["Async", "Isolation", "IsolationAttempts", "Linux", "Supervisor", "TestKit", "serai-supervisor"],
+    "SupervisorTests", ["Async", "Isolation", "IsolationAttempts", "Linux", "Supervisor", "TestKit"],
     path: "Tests/Isolation/SupervisorTests"),
   tests(
     "OracleTests",
     [
       "Codec", "Cron", "FilterExpression", "FilterExpressionTests", "HCL", "HCLOracleProtocol", "Jobspec", "Model",
-      "Scheduler", "TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles", "serai-hcldec",
+      "Scheduler", "TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles",
     ], path: "Tests/Conformance/OracleTests"),
 ]
 
-/// The targets that `roots` need, directly or not.
-func targets(neededBy roots: [String], among all: [Target]) -> [Target] {
+/// What a test target needs without importing it, mostly programs that it starts. As dependencies they would have it compiled
+/// again whenever they are linked.
+let usedByTests: [String: [String]] = [
+  "CNITests": ["serai-cni"],
+  "ClientTests": ["serai-supervisor"],
+  "DevicesTests": ["serai-device-test"],
+  "IntegrationTests": executables.map(\.name) + ["serai-device-test", "serai-sim"],
+  "OracleTests": ["serai-hcldec"],
+  "ProxyTests": ["serai-proxy"],
+  "SupervisorTests": ["serai-supervisor"],
+]
+
+let allTargets: [Target] = shims + modules + executables + testPrograms + testTargets
+
+/// The targets that `roots` need, directly or not, and the roots themselves.
+func targets(neededBy roots: [String], among all: [Target], orUsed used: [String: [String]]) -> [Target] {
   var needed: Set<String> = []
   var pending: [String] = roots
   while let name = pending.popLast() {
     guard needed.insert(name).inserted, let target = all.first(where: { $0.name == name }) else { continue }
     for case .byNameItem(let dependency, _) in target.dependencies { pending.append(dependency) }
+    pending += used[name] ?? []
   }
   return all.filter { needed.contains($0.name) }
 }
 
-let allTargets: [Target] = shims + modules + executables + testPrograms + testTargets
+// SwiftPM compiles a target again only when a direct dependency has changed, but the layout of a struct also comes from those
+// below. So it is told of them all.
+let importedTargets: [[Target]] = allTargets.map { targets(neededBy: [$0.name], among: allTargets, orUsed: [:]) }
+for (target, imported) in zip(allTargets, importedTargets) where !target.dependencies.isEmpty {
+  target.dependencies = imported.filter { $0 !== target }.map { .init(stringLiteral: $0.name) }
+}
 
 // SwiftPM builds every test target into one bundle. SERAI_TARGETS=A,B leaves out what those targets do not need, which
-// is how `make test FILTER=…` gets by with a fraction of the build.
+// is how `make check` and `make test FILTER=…` get by with a fraction of the build.
 let selectedTargets: [Target] =
   Context.environment["SERAI_TARGETS"].map {
-    targets(neededBy: $0.split(separator: ",").map(String.init), among: allTargets)
+    targets(neededBy: $0.split(separator: ",").map(String.init), among: allTargets, orUsed: usedByTests)
   } ?? allTargets
 
 let package = Package(

@@ -8,13 +8,10 @@
 set -eu
 cd "$(dirname "$0")/../.."
 
-# The folder of a C module. The broker is no shim, and lies with the code that it serves.
-c_folder() { if [ "$1" = CCallBroker ]; then echo Sources/Node/Isolation/Broker; else echo "CShims/$1"; fi; }
-
 swift="swiftc -swift-version 6 -wmo -parse-as-library
   -enable-upcoming-feature ExistentialAny -enable-upcoming-feature InternalImportsByDefault
   -enable-upcoming-feature MemberImportVisibility $(pkg-config --cflags-only-I libnl-3.0)"
-for shim in CShims/* "$(c_folder CCallBroker)"; do
+for shim in CShims/*; do
   if [ -d "$shim/include" ]; then swift="$swift -I $shim/include"; elif [ -d "$shim" ]; then swift="$swift -I $shim"; fi
 done
 
@@ -50,9 +47,9 @@ imports() { # what the given Swift files import
 }
 
 build_c() { # a shim: C sources, or only a header for a library of the system
-  for file in "$(c_folder "$1")"/*.c; do
+  for file in "CShims/$1"/*.c; do
     [ -f "$file" ] || continue
-    "$clang" -O2 -I"$(c_folder "$1")"/include -c "$file" -o "$out/$(basename "$file").o"
+    "$clang" -O2 -I"CShims/$1"/include -c "$file" -o "$out/$(basename "$file").o"
     objects="$objects $out/$(basename "$file").o"
   done
   if [ -f "CShims/$1/module.modulemap" ]; then
@@ -62,12 +59,15 @@ build_c() { # a shim: C sources, or only a header for a library of the system
   fi
 }
 
-folder() { if [ "$1" = CNIPlugins ]; then echo cni-plugins/Plugins; else echo Sources/*/"$1"; fi; }
+folder() { # of a Swift module, in a group or in a wing of Node
+  if [ "$1" = CNIPlugins ]; then echo cni-plugins/Plugins; return; fi
+  for folder in Sources/Node/*/"$1" Sources/*/"$1"; do if [ -d "$folder" ]; then echo "$folder"; return; fi; done
+}
 
 build_module() { # a module after those that it imports, unless it is newer than they and its sources are
   case $built in *" $1 "*) return ;; esac
   built="$built$1 "
-  if [ -d "$(c_folder "$1")" ]; then
+  if [ -d "CShims/$1" ]; then
     build_c "$1"
   elif [ -d "$(folder "$1")" ]; then
     local files inputs import object=$modules/$1.o
@@ -75,7 +75,7 @@ build_module() { # a module after those that it imports, unless it is newer than
     inputs="Tests/Fuzz/build.sh $(folder "$1")"
     for import in $(imports $files); do
       build_module "$import"
-      for input in "$modules/$import.o" "$(c_folder "$import")"; do if [ -e "$input" ]; then inputs="$inputs $input"; fi; done
+      for input in "$modules/$import.o" "CShims/$import"; do if [ -e "$input" ]; then inputs="$inputs $input"; fi; done
     done
     if [ ! -f "$object" ] || [ -n "$(find $inputs -newer "$object")" ]; then
       rm -f "$object"

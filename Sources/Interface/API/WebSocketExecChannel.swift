@@ -2,7 +2,7 @@ internal import Async
 internal import Codec
 internal import HTTP
 internal import Model
-internal import TaskAccess
+internal import Workload
 
 /// A session's channel over a WebSocket: one JSON object in each text message.
 struct WebSocketExecChannel: ExecChannel {

@@ -1,6 +1,5 @@
 public import Codec
 public import HCL
-internal import HCLSchema
 public import Model
 
 /// Reads jobspecs: HCL with variables and locals, and jobs in JSON.

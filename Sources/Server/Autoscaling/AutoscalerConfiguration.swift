@@ -1,6 +1,6 @@
 internal import Autoscaler
 public import Codec
-public import HCLSchema
+public import HCL
 
 /// The `autoscaler` block of a server. Its inner blocks are those of the Nomad Autoscaler's agent.
 public struct AutoscalerConfiguration: Record {

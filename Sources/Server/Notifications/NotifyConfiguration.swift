@@ -1,5 +1,5 @@
 public import Codec
-public import HCLSchema
+public import HCL
 internal import Net
 internal import Notifier
 

@@ -3,7 +3,7 @@
 import Codec
 import GRPC
 
-@testable import Plugins
+@testable import DriverManagement
 
 /// What libFuzzer calls with every input; 0 keeps the input for further mutation.
 @_cdecl("LLVMFuzzerTestOneInput")

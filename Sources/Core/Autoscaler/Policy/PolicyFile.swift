@@ -1,6 +1,5 @@
 internal import Codec
 internal import HCL
-internal import HCLSchema
 
 extension Policy {
   /// The `scaling` blocks of files in HCL or, by their names, JSON. Disabled policies are left out unread.

@@ -4,7 +4,6 @@ internal import HTTP
 internal import Lifecycle
 internal import Model
 internal import Server
-internal import TaskAccess
 internal import Workload
 
 let clientRoutes: [Route] = [

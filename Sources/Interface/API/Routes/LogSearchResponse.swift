@@ -2,7 +2,6 @@ internal import Codec
 internal import HTTP
 internal import Lifecycle
 internal import Model
-internal import TaskAccess
 internal import Workload
 
 // `GET /v1/client/fs/logs/:id` with a parameter that asks for lines and not for bytes.

@@ -1,5 +1,5 @@
 internal import ConsulAPI
-internal import Sockaddr
+internal import Fingerprint
 
 /// Options that are looked up when the agent starts: `bind_addr = "{{ GetInterfaceIP \"eth0\" }}"`.
 enum AddressTemplate {

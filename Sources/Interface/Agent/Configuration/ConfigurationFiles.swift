@@ -1,7 +1,6 @@
 internal import Codec
 internal import Glibc
 internal import HCL
-internal import HCLSchema
 
 /// A configuration that can't be used, in words for the operator.
 struct ConfigurationError: Error, CustomStringConvertible {

@@ -1,5 +1,5 @@
 internal import Autoscaling
-internal import HCLSchema
+internal import HCL
 internal import Notifications
 
 /// Every block of the agent's configuration files. https://developer.hashicorp.com/nomad/docs/configuration

@@ -1,7 +1,7 @@
 internal import Codec
 internal import ConsulAPI
 internal import Glibc
-internal import HCLSchema
+internal import HCL
 internal import Model
 internal import Server
 

@@ -1,6 +1,6 @@
 internal import BaseEncoding
 internal import Codec
-internal import HCLSchema
+internal import HCL
 internal import HTTP
 internal import Linux
 internal import Log

@@ -1,5 +1,5 @@
 internal import Codec
-internal import HCLSchema
+internal import HCL
 
 /// The names that files have for members of the configuration's JSON.
 enum OptionNames {

@@ -1,6 +1,5 @@
 internal import Codec
 internal import HCL
-internal import HCLSchema
 
 /// What a user has written down for a command in a file: HCL as a schema says, or the API's JSON.
 enum SpecificationFile {

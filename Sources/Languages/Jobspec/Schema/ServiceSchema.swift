@@ -1,4 +1,4 @@
-internal import HCLSchema
+internal import HCL
 
 /// The `service` block. https://developer.hashicorp.com/nomad/docs/job-specification/service
 let serviceSchema = BlockSchema([

@@ -1,5 +1,5 @@
 internal import Codec
-internal import HCLSchema
+internal import HCL
 
 /// The `task` block. https://developer.hashicorp.com/nomad/docs/job-specification/task
 let taskSchema = BlockSchema(

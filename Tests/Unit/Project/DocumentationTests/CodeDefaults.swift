@@ -1,6 +1,5 @@
 import Codec
 import HCL
-import HCLSchema
 import Model
 import VaultAPI
 

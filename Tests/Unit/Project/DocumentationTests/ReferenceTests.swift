@@ -1,6 +1,6 @@
 import Codec
 import Glibc
-import HCLSchema
+import HCL
 import Linux
 import Testing
 

@@ -1,5 +1,5 @@
 import Codec
-import HCLSchema
+import HCL
 
 /// One place at which a block may stand: the blocks from the root down to it.
 struct BlockPlace {

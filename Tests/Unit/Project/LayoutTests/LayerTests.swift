@@ -2,42 +2,43 @@ import Linux
 import TestKit
 import Testing
 
-/// Holds every import line of the sources against the table in Sources/README.md.
+/// Holds every import line of the sources against the lists in Package.swift and the layers in Sources/README.md.
 @Suite struct LayerTests {
   let sources = sourcesFolder()
 
-  @Test func everyImportIsAllowedByTheLayerTable() throws {
-    let rows = try layerTable(of: sources + "/README.md")
+  @Test func everyImportIsListedInThePackage() throws {
+    let rows = try layerTable()
+    let folders = moduleFolders()
     #expect(rows.count > 15)
     for (module, row) in rows.sorted(by: { $0.key < $1.key }) {
-      let files = swiftFiles(under: moduleFolders()[module] ?? "")
+      let files = swiftFiles(under: folders[module] ?? "")
       #expect(!files.isEmpty, "\(module) has a row and no sources")
       for file in files {
         for imported in importedModules(of: try contents(of: file)) {
-          #expect(row.mayImport(imported), "\(file) imports \(imported): not in \(module)'s row of Sources/README.md")
+          #expect(row.mayImport(imported), "\(file) imports \(imported): not in \(module)'s list in Package.swift")
         }
       }
     }
   }
 
-  @Test func noRowAllowsWhatItsModuleDoesNotImport() throws {
+  @Test func thePackageListsNothingThatAModuleDoesNotImport() throws {
     let folders = moduleFolders()
-    for (module, row) in try layerTable(of: sources + "/README.md") {
+    for (module, row) in try layerTable() {
       let imports = try swiftFiles(under: folders[module] ?? "").flatMap { importedModules(of: try contents(of: $0)) }
       let unused = row.allowed.subtracting(imports).sorted()
-      #expect(unused.isEmpty, "\(module) does not import \(unused): remove that from its row of Sources/README.md")
+      #expect(unused.isEmpty, "\(module) does not import \(unused): remove that from its list in Package.swift")
     }
   }
 
   @Test func everyRowStandsUnderTheHeadingOfItsFolder() throws {
     let folders = moduleFolders()
-    for (module, row) in try layerTable(of: sources + "/README.md") where module != "CNIPlugins" {
+    for (module, row) in try layerTable() where module != "CNIPlugins" {
       #expect(folders[module] == "\(sources)/\(row.group)/\(module)", "\(module)'s row stands under \(row.group)")
     }
   }
 
   @Test func theCoresImportNothingThatDoesInputOrOutput() throws {
-    let rows = try layerTable(of: sources + "/README.md")
+    let rows = try layerTable()
     let cores = folders(under: sources + "/Core")
     #expect(cores.contains("Raft"))
     for core in cores {
@@ -55,13 +56,13 @@ import Testing
   }
 
   @Test func inputOrOutputBelowACoreIsNoticed() throws {
-    var rows = try layerTable(of: sources + "/README.md")
+    var rows = try layerTable()
     rows["Cron"]?.allowed.insert("Linux")
     #expect(impureImports(of: "State", in: rows) == ["Linux"])
   }
 
-  @Test func importsGoDownTheLayersOrSidewaysOnlyWhereTheRowSaysSo() throws {
-    let rows = try layerTable(of: sources + "/README.md")
+  @Test func importsGoDownTheLayersOrSideways() throws {
+    let rows = try layerTable()
     for (module, row) in rows {
       for other in row.allowed {
         guard let below = rows[other] else { continue }
@@ -71,7 +72,7 @@ import Testing
   }
 
   @Test func everyFolderUnderSourcesHasARow() throws {
-    let rows = try layerTable(of: sources + "/README.md")
+    let rows = try layerTable()
     let executables: Set = ["serai", "serai-supervisor", "serai-device-nvidia", "serai-proxy"]
     for (module, folder) in moduleFolders() where !executables.contains(module) {
       #expect(rows[module] != nil, "\(folder) has no row in Sources/README.md")
@@ -87,7 +88,7 @@ import Testing
 
   /// A check that cannot fail proves nothing: the same functions must reject a file that breaks the rule.
   @Test func aBrokenLayerIsNoticed() throws {
-    let rows = try layerTable(of: sources + "/README.md")
+    let rows = try layerTable()
     let row = try #require(rows["Codec"])
     let imports = importedModules(of: "internal import Server\n@testable import Model\npublic import struct HTTP.URL\n")
     #expect(imports == ["Server", "Model", "HTTP"])
@@ -98,7 +99,7 @@ import Testing
 
 /// One row of the table.
 struct LayerRow {
-  /// The heading that the row stands under.
+  /// The headings that the row stands under, such as `Core` or `Node/Sandbox`.
   var group: String
   var layer: Int
   var allowed: Set<String>
@@ -112,28 +113,43 @@ struct LayerRow {
   }
 }
 
-func layerTable(of path: String) throws -> [String: LayerRow] {
-  let glibcOnly: Set = [
-    "Linux", "Async", "Isolation", "FileTrees", "Codec", "Supervisor", "Net", "Netlink", "CNIPlugins",
-  ]
+/// The rows of Sources/README.md, each with its module's list from Package.swift.
+func layerTable() throws -> [String: LayerRow] {
+  let lists = try importLists()
+  let glibcOnly = needed(by: "serai-supervisor", in: lists).union(needed(by: "serai-cni", in: lists))
   var rows: [String: LayerRow] = [:]
   var group = ""
-  for line in try contents(of: path).split(separator: "\n") {
-    if line.hasPrefix("## ") { group = String(line.dropFirst(3)) }
-    let cells = line.split(separator: "|", omittingEmptySubsequences: false).map { trimmed($0) }
-    guard cells.count >= 6, let layer = Int(cells[1]) else { continue }
-    let module = cells[2].filter { $0 != "`" }
-    let allowed = cells[4].split(separator: ",").map { trimmed($0).filter { $0 != "`" } }.filter { !$0.isEmpty }
-    rows[module] = LayerRow(group: group, layer: layer, allowed: Set(allowed), glibcOnly: glibcOnly.contains(module))
+  var wing = ""
+  for line in try contents(of: sourcesFolder() + "/README.md").split(separator: "\n") {
+    if line.hasPrefix("## ") { (group, wing) = (String(line.dropFirst(3)), "") }
+    if line.hasPrefix("### ") { wing = "/" + line.dropFirst(4) }
+    let cells = line.split(separator: "|").map { trimmed($0) }
+    guard cells.count == 3, let layer = Int(cells[0]) else { continue }
+    let module = cells[1].filter { $0 != "`" }
+    let allowed = try #require(lists[module], "\(module) is not in Package.swift")
+    rows[module] = LayerRow(group: group + wing, layer: layer, allowed: allowed, glibcOnly: glibcOnly.contains(module))
   }
   return rows
+}
+
+/// What Package.swift lets each module and program import.
+private func importLists() throws -> [String: Set<String>] {
+  let declaration = /(?:module|program)\(\s*"(?:\w+\/)*([\w-]+)"(?:,\s*\[([^\]]*)\])?/
+  var lists: [String: Set<String>] = [:]
+  for found in try contents(of: Programs.packageFolder + "/Package.swift").matches(of: declaration) {
+    lists[String(found.1)] = Set((found.2 ?? "").matches(of: /\w+/).map { String($0.0) })
+  }
+  return lists
+}
+
+private func needed(by module: String, in lists: [String: Set<String>]) -> Set<String> {
+  (lists[module] ?? []).reduce(into: [module]) { $0.formUnion(needed(by: $1, in: lists)) }
 }
 
 /// What a module depends on, directly or not, that is neither a core nor known only to compute.
 func impureImports(of module: String, in rows: [String: LayerRow]) -> Set<String> {
   let pure: Set = [
-    "BaseEncoding", "Codec", "Cron", "Digests", "FilterExpression", "HCL", "HCLSchema", "Jobspec", "RegularExpression",
-    "YAML",
+    "BaseEncoding", "Codec", "Cron", "Digests", "FilterExpression", "HCL", "Jobspec", "RegularExpression", "YAML",
   ]
   // These two hand bytes in memory to a C library.
   let shims = ["Digests": ["CGnuTLS", "CCrypt"], "YAML": ["CYAML"]]
@@ -166,7 +182,8 @@ func sourcesFolder() -> String { Programs.packageFolder + "/Sources" }
 func moduleFolders() -> [String: String] {
   let sources = sourcesFolder()
   var found = ["CNIPlugins": sources + "/../cni-plugins/Plugins"]
-  for group in folders(under: sources) {
+  let wings = folders(under: sources + "/Node").map { "Node/" + $0 }
+  for group in folders(under: sources).filter({ $0 != "Node" }) + wings {
     for module in folders(under: "\(sources)/\(group)") { found[module] = "\(sources)/\(group)/\(module)" }
   }
   return found

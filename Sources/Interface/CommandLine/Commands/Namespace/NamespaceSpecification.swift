@@ -1,5 +1,5 @@
 internal import Codec
-internal import HCLSchema
+internal import HCL
 internal import Model
 
 /// A namespace written down in a file: HCL, or the API's JSON.

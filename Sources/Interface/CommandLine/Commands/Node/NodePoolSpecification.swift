@@ -1,5 +1,5 @@
 internal import Codec
-internal import HCLSchema
+internal import HCL
 internal import Model
 
 /// A node pool written down in a file: HCL with one `node_pool` block, or the API's JSON.

@@ -1,7 +1,6 @@
 internal import Codec
 internal import Glibc
 internal import HCL
-internal import HCLSchema
 internal import Linux
 internal import Model
 internal import Net
@@ -153,7 +152,7 @@ struct ClusterFolder {
   private static func configurations(in directory: String) throws -> [JSONValue] {
     func strings(_ names: String...) -> [SchemaItem] { names.map { string($0, $0) } }
     func block(_ name: String, _ items: [SchemaItem]) -> SchemaItem { one(name, name) { BlockSchema(items) } }
-    let join: SchemaItem = block("server_join", [HCLSchema.strings("retry_join", "retry_join")])
+    let join: SchemaItem = block("server_join", [HCL.strings("retry_join", "retry_join")])
     let schema: BlockSchema = BlockSchema(
       strings("region", "datacenter", "bind_addr") + [
         block("advertise", strings("http", "rpc", "serf")),

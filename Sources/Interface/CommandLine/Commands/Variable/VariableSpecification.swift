@@ -1,6 +1,5 @@
 internal import Codec
 internal import HCL
-internal import HCLSchema
 internal import Model
 
 /// A variable written down in a file: HCL with `namespace`, `path`, an `items` map and what the servers set, or the API's

@@ -1,5 +1,5 @@
 internal import Codec
-internal import HCLSchema
+internal import HCL
 internal import Model
 
 /// A volume specification with `type = "csi"`.

@@ -1,6 +1,5 @@
 internal import Codec
 internal import HCL
-internal import HCLSchema
 internal import Model
 
 /// A volume specification of type `host`, in HCL or in its JSON form.

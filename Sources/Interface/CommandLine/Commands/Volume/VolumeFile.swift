@@ -1,6 +1,5 @@
 internal import Codec
 internal import HCL
-internal import HCLSchema
 
 /// A volume specification of either type: HCL, or the same attributes and blocks as JSON.
 struct VolumeFile {

@@ -1,0 +1,224 @@
+internal import Async
+package import ClientConfig
+package import Codec
+package import Devices
+package import Drivers
+internal import Fingerprint
+package import Images
+internal import Isolation
+internal import Lifecycle
+internal import Linux
+package import Log
+package import Model
+internal import Supervisor
+internal import Workload
+
+/// The drivers of a node, built in and external, with what they stand on: the supervisor, images and device plugins.
+package actor DriverManager {
+  package typealias Table = [String: any TaskDriver]
+
+  package nonisolated let images: ImageStore
+  package nonisolated let devices: DeviceManager
+  package nonisolated let tasks: SupervisorTasks
+  /// By name. An external driver takes the place of a built-in one of its name.
+  package private(set) var all: Table = [:]
+  private let configuration: ClientConfiguration
+  private let link: SupervisorLink
+  private let plugins: PluginManager
+  /// Nil if the node offers none.
+  private let rdma: RDMADevices?
+  private let log: Logger
+  private let sharedFiles: SharedRunFiles = .init()
+  /// What the built-in drivers were made with.
+  private var basis: (host: HostIsolation, node: Identifier)?
+  private var oldSnapshotRemoval: Task<Void, Never>?
+
+  package init(_ configuration: ClientConfiguration, log: Logger) {
+    (self.configuration, self.log) = (configuration, log.named("client"))
+    images = ImageStore(
+      directory: configuration.imageDirectory, settings: DriverSettings.images(configuration))
+    devices = NodeDevices.makeManager(configuration, log: log)
+    rdma = Self.makeRDMADevices(configuration, log: log)
+    link = SupervisorLink(
+      launcher: SupervisorLauncher(
+        executable: configuration.supervisorPath, runtimeDirectory: configuration.runtimeDirectory,
+        cgroup: configuration.supervisorCgroup, logFile: configuration.stateDirectory + "/supervisor.log"),
+      roots: TaskRoots.Settings(
+        stateDirectory: configuration.stateDirectory,
+        otherDirectories: Self.hiddenDirectories(configuration),
+        copiesLargeDirectories: configuration.copiesLargeChroot))
+    plugins = Self.makePluginManager(configuration, link: link, devices: devices, log: log)
+    tasks = SupervisorTasks(link: link, log: self.log) { [plugins] in await plugins.endOrphan($0) }
+  }
+
+  /// Makes the built-in drivers, and starts the programs of `plugin_dir` or reattaches to them.
+  /// - Parameters:
+  ///   - changed: called when `all` or `describe` may have something new to say.
+  ///   - event: gets the allocation, the task and the text of what an external driver reports.
+  package func start(
+    node: Identifier, changed: @escaping @Sendable () async -> Void,
+    event: @escaping @Sendable (Identifier, String, String) async -> Void
+  ) async {
+    oldSnapshotRemoval = Task { await OldSnapshotStores.remove(stateDirectory: configuration.stateDirectory) }
+    await renewDrivers(node: node)
+    await devices.handOver(known: [RDMADevices.name]) { _, _ in }
+    await plugins.start(
+      onChange: { [weak self] in
+        await self?.addExternalDrivers()
+        await changed()
+      }, onEvent: event)
+    await devices.start(node: node.description, onChange: changed)
+    await plugins.waitForFirstAttempts()
+    await rdma?.report(to: devices)
+    await addExternalDrivers()
+  }
+
+  package var hasPlugins: Bool { get async { await !plugins.isEmpty } }
+
+  /// The statistics of all devices, as the API shows them.
+  package var deviceStatistics: [JSONValue] { get async { await devices.statistics().map(NodeDevices.json) } }
+
+  /// Looks again at what the drivers and devices depend on.
+  package func refresh() async {
+    if let basis { await renewDrivers(node: basis.node) }
+    await devices.refresh()
+    await rdma?.report(to: devices)
+  }
+
+  /// Sets who is told when a task survives the loss of a process for want of memory, and how many it has lost.
+  package func onLostProcess(
+    _ handler: @escaping @Sendable (_ allocation: Identifier, _ attempt: String, UInt64) async -> Void
+  ) async {
+    await link.onLostProcess { id, count in
+      if let attempt = AttemptID(id) { await handler(attempt.allocation, id, count) }
+    }
+  }
+
+  /// Makes the built-in drivers, unless the host is as it was when they were made.
+  private func renewDrivers(node: Identifier) async {
+    let host: HostIsolation = await BlockingPool.node.run { [configuration, earlier = basis?.host] in
+      HostIsolation(configuration, after: earlier)
+    }
+    if host == basis?.host { return }
+    basis = (host, node)
+    all.merge(makeDrivers(host, node: node)) { old, new in old.capabilities.isExternal ? old : new }
+  }
+
+  package func describe(_ node: inout Node) async {
+    // The others are there for tasks of theirs that an earlier agent began.
+    for (name, driver) in all where configuration.offersDriver(name) {
+      let found = await driver.fingerprint()
+      var info = DriverInfo()
+      info.detected = found.detected
+      info.healthy = found.healthy
+      info.healthDescription = found.description
+      info.attributes = found.attributes
+      info.updateTime = Moment.now.wall
+      node.drivers[name] = info
+      guard found.detected, found.healthy else {
+        if found.detected {
+          log.error("a driver is not healthy", ["driver": name, "reason": found.description])
+        }
+        continue
+      }
+      node.attributes.merge(found.attributes) { _, new in new }
+    }
+    node.nodeResources?.devices = await devices.groups
+    // The supervisor, which runs by now, has made it.
+    let group = configuration.supervisorCgroup + "/task"
+    let limits = await BlockingPool.node.run { CgroupFeatures.attributes(below: group) }
+    node.attributes.merge(limits) { _, new in new }
+  }
+
+  package func stopPlugins() async {
+    await devices.stop()
+    await plugins.stop()
+  }
+
+  /// - Parameter endingSupervisor: nothing runs under it any more.
+  package func close(endingSupervisor: Bool) async {
+    // One that cannot be asked has ended already.
+    if endingSupervisor, let supervisor = try? await link.connection() {
+      try? await supervisor.shutdown()
+      await removeCgroups()
+      await BlockingPool.node.run { [self] in sharedFiles.removeNew(runtimeDirectory: configuration.runtimeDirectory) }
+    }
+    oldSnapshotRemoval?.cancel()
+    await link.close()
+  }
+
+  private func addExternalDrivers() async { for driver in await plugins.drivers { all[driver.name] = driver } }
+
+  private func makeDrivers(_ host: HostIsolation, node: Identifier) -> Table {
+    let exec = ExecDriver(link: link, settings: DriverSettings.exec(configuration, host))
+    let java = DriverSettings.java(configuration, host)
+    let all: [any TaskDriver] = [
+      exec, JavaDriver(link: link, settings: java.settings, homes: java.homes),
+      QemuDriver(
+        link: link, settings: DriverSettings.qemu(configuration, host),
+        allocationDirectory: configuration.allocationDirectory),
+      RawExecDriver(link: link, settings: DriverSettings.rawExec(configuration)),
+      DriverSettings.connect(configuration, host, link: link),
+    ]
+    let containers: [any TaskDriver] = ContainerOptions.drivers.map { name in
+      var settings: ContainerSettings = DriverSettings.container(name, configuration)
+      settings.userNamespaceProblem = host.containerIDsProblem
+      settings.host = host.containerNode
+      settings.node = (configuration.nodeName, node.description)
+      return ContainerDriver(link: link, settings: settings, images: images)
+    }
+    return Dictionary(uniqueKeysWithValues: (all + containers).map { ($0.name, $0) })
+  }
+
+  /// The directories that the agent fills, besides the client's state. The rest of the data directory stays visible, because an
+  /// operator may keep files for tasks there.
+  private static func hiddenDirectories(_ configuration: ClientConfiguration) -> [String] {
+    var hidden = [configuration.allocationDirectory, configuration.runtimeDirectory, OldSnapshotStores.shared]
+
+    // Without a directory of their own, the volumes are in the client's state.
+    let volumes = configuration.dynamicHostVolumes.directory
+    if !volumes.isEmpty { hidden.append(volumes) }
+
+    if let data = configuration.dataDirectory { hidden += ["\(data)/audit", "\(data)/server"] }
+    return hidden
+  }
+
+  private static func makeRDMADevices(_ configuration: ClientConfiguration, log: Logger) -> RDMADevices? {
+    do {
+      let config: JSONObject = configuration.plugins[RDMADevices.name] ?? JSONObject()
+      return try RDMADevices.isEnabled(by: config) ? RDMADevices() : nil
+    } catch {
+      log.named("devices").error("no RDMA device is offered", ["error": error.message])
+      return nil
+    }
+  }
+
+  private static func makePluginManager(
+    _ configuration: ClientConfiguration, link: SupervisorLink, devices: DeviceManager, log: Logger
+  ) -> PluginManager {
+    let settings = PluginSettings(
+      stateDirectory: configuration.stateDirectory + "/plugins", supervisorPath: configuration.supervisorPath,
+      cgroup: configuration.supervisorCgroup + "/supervisor",
+      memoryDirectory: { try $0.map(HostMemory.plugins.path(holding:)) ?? HostMemory.plugins.path() },
+      environment: { HostVariables.ofAgent(denied: nil) },
+      processor: {
+        let processor = NodeFingerprint(configuration: configuration).processor
+        return (processor.logicalCores, processor.frequencyMHz)
+      })
+    return PluginManager(settings, link: link, devices: devices, log: log.named("plugins"))
+  }
+
+  /// The supervisor leaves its own group a moment after it has answered; groups that stay are empty and in nobody's way.
+  private func removeCgroups() async {
+    let name: String = configuration.supervisorCgroup
+    func remove() throws {
+      let cgroups: any CgroupDriver = try CgroupLayout.ofThisHost().driver
+      for group in ["\(name)/task", "\(name)/supervisor", name] { try cgroups.remove(group) }
+      for hierarchy in try TrackingHierarchy.all() where !CgroupPath.isScope(name) {
+        for group in ["\(name)/supervisor", name] { try Files.removeDirectory("\(hierarchy.mount)/\(group)") }
+      }
+    }
+    if await waitUntil(within: .seconds(10), every: .milliseconds(5), { (try? remove()) != nil }) { return }
+    log.debug("the agent's control groups are still in use, ignoring", ["cgroup": name])
+  }
+}

@@ -1,0 +1,161 @@
+package import Codec
+internal import Lifecycle
+package import Model
+internal import Net
+package import Workload
+
+/// Offers the services of the group and its tasks while those run, and runs their checks.
+package final class ServicesHook: AllocationHook {
+  package static let name: String = "group_services"
+
+  package struct State: Record {
+    package var checks: [CatalogCheck] = []
+
+    package init() {}
+    init(checks: [CatalogCheck]) { self.checks = checks }
+
+    package mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "Checks", &checks) }
+  }
+
+  /// All that the job declares.
+  package private(set) var services: [PlannedService] = []
+  private var checks: CheckBoard = CheckBoard()
+  /// Those whose checks run here, and not in Consul.
+  private var own: [PlannedService] = []
+  /// Those that are registered now.
+  private var offered: [PlannedService] = []
+  /// The loop of each running check, by its id.
+  private var checking: [String: Task<Void, Never>] = [:]
+
+  private let diagnoses: CheckDiagnoses = .init()
+
+  private let probe: ServiceProbe
+  private let consul: NodeConsul
+
+  package init(probe: ServiceProbe, consul: NodeConsul) { (self.probe, self.consul) = (probe, consul) }
+
+  package var checksPass: Bool { checks.isPassing }
+
+  package var state: State {
+    get { State(checks: checks.bequest) }
+    set { checks.inherited = newValue.checks }
+  }
+
+  /// Whether a real Consul registers the service and runs its checks, so that this hook only plans it.
+  private func isExternal(_ service: PlannedService, in context: isolated any HookContext) -> Bool {
+    service.source.isConsul
+      && consul.cluster(of: service.offered.task, service: service.source, in: context.plan) != nil
+  }
+
+  /// Plans again, because earlier hooks may have provided addresses.
+  package func prerun(in context: isolated any HookContext) async throws(HookFailure) {
+    update(in: context)
+    for service in services {
+      // `TaskServicesHook` judges those that may refer to variables from templates.
+      let waitsForTemplates =
+        context.plan.task(service.offered.task)?.templates.contains { $0.envvars == true } ?? false
+      if let problem = service.problem, !waitsForTemplates { throw .setup(problem) }
+    }
+  }
+
+  package func update(in context: isolated any HookContext) {
+    let plan: AllocationPlan = context.plan
+    let hasServices = !plan.group.services.isEmpty || plan.group.tasks.contains { !$0.services.isEmpty }
+    guard hasServices || !services.isEmpty else { return }
+    var interpolations: [String: Interpolation] = ["": context.groupEnvironment.interpolation]
+    let hasScripts = plan.group.services.contains { $0.checks.contains { $0.type == "script" } }
+    for task in plan.group.tasks where hasScripts || !task.services.isEmpty {
+      interpolations[task.name] = context.hookTask(task.name).map {
+        context.environment(of: $0, templates: true).interpolation
+      }
+    }
+    let planner = ServicePlanner(
+      plan: plan, nodeAddress: context.nodeValues["attr.unique.network.ip-address"] ?? "",
+      interpolations: interpolations, networks: context.ownNetworks)
+    services = planner.services.flatMap {
+      isExternal($0, in: context) ? [guarded($0, in: context)] : planner.withMeshEndpoint($0)
+    }
+    checks.expect(services.filter { !isExternal($0, in: context) }.flatMap(\.checks))
+    tasksChanged(in: context)
+    // A changed check is pending again, which the machine must know before it next judges the allocation's health.
+    context.checksWerePlanned()
+  }
+
+  /// Consul connects for its checks itself, so one that the job may not make is never registered.
+  private func guarded(_ service: PlannedService, in context: isolated any HookContext) -> PlannedService {
+    var service: PlannedService = service
+    for check in service.checks where check.source.type != "script" {
+      let refusal: String? = context.dialGuard(for: .check)?.refusal(
+        of: HostPort(host: check.address, port: UInt16(clamping: check.port)))
+      service.problem = service.problem ?? refusal.map { "check \"\(check.name)\": \($0)" }
+    }
+    return service
+  }
+
+  package func tasksChanged(in context: isolated any HookContext) {
+    if services.isEmpty && own.isEmpty { return }
+    let machine = context.machine
+    own = services.filter { $0.problem == nil && !isExternal($0, in: context) }
+    offered = own.filter { $0.offered.task.isEmpty ? machine.offers($0.follows) : machine.serves($0.follows) }
+    let due = own.filter { machine.serves($0.follows) }.flatMap(\.checks)
+    let (ended, begun) = checks.follow(due, allocation: context.plan.allocation.name, now: .now)
+    for id in ended { checking.removeValue(forKey: id)?.cancel() }
+    for check in begun {
+      checking[check.id] = probe.follow(check, for: HookReference(self, in: context)) {
+        $1.record($0, of: check, in: $2)
+      }
+    }
+    diagnoseFailingChecks(in: context)
+  }
+
+  package func apply(to results: inout AllocationResults) { results.checks = checks.results }
+
+  package func apply(to update: inout AllocationClientUpdate) {
+    update.services = offered.map { service in
+      var reported = service.offered
+      reported.catalog?.checks = service.checks.map(checks.catalogCheck)
+      return reported
+    }
+    update.condition.checks += own.flatMap { service in
+      service.checks.map { diagnoses.explain(ReportedCheck($0, of: service, checks.finding(of: $0)), of: $0) }
+    }
+  }
+
+  package func detach() {
+    for check in checking.values { check.cancel() }
+    diagnoses.cancel()
+  }
+
+  private func diagnoseFailingChecks(in context: isolated any HookContext) {
+    diagnoses.follow(own.flatMap(\.checks).filter { checks.finding(of: $0)?.status == .critical }, in: context)
+  }
+
+  private func record(_ outcome: CheckBoard.Outcome, of check: PlannedCheck, in context: isolated any HookContext) {
+    let before: CatalogCheck = checks.catalogCheck(check)
+    let finding: CheckFinding? = checks.finding(of: check)
+    let restarts: Bool = checks.record(outcome, of: check, now: .now)
+    if check.isInherited, checks.catalogCheck(check) != before { context.hookStateChanged() }
+    context.reportChecks()
+    if checks.finding(of: check) != finding {
+      diagnoseFailingChecks(in: context)
+      context.checksChanged()
+    }
+    if restarts { context.restart(for: check, output: diagnoses.explain(outcome.explanation, of: check)) }
+  }
+}
+
+/// Plans a task's services again when its set-up has provided all variables and addresses.
+package final class TaskServicesHook: TaskHook {
+  package static let name: String = "task_services"
+
+  private let hook: ServicesHook
+
+  package init(_ services: ServicesHook) { hook = services }
+
+  package func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
+    if task.spec.services.isEmpty { return }
+    hook.update(in: context)
+    let own = hook.services.filter { $0.offered.task == task.name }
+    if let problem = own.compactMap(\.problem).first { throw .setup(problem) }
+  }
+}
