@@ -1,6 +1,8 @@
 import Linux
 import Testing
 
+@testable import CommandLine
+
 @Suite struct LinkTests {
   /// The targets of a page's links within the repository.
   private static func links(in text: String) -> [String] {
@@ -20,6 +22,14 @@ import Testing
         try #require(Files.exists("\(Pages.root)/\(target)"), "\(page): \(link)")
         if parts.count > 1 { #expect(Self.anchors(in: try Pages.text(target)).contains(parts[1]), "\(page): \(link)") }
       }
+    }
+  }
+
+  /// `migrate -dry-run` sends its reader to these headings.
+  @Test func everyDifferenceOfAJobNamesAHeading() throws {
+    let anchors = Self.anchors(in: try Pages.text(JobDifference.page))
+    for difference in JobDifference.all {
+      #expect(anchors.contains(Pages.anchor(of: difference.section)), "\(JobDifference.page): \(difference.section)")
     }
   }
 

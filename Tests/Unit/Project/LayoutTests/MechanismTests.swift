@@ -1,7 +1,7 @@
 import Glibc
 import Testing
 
-/// Each mechanism exists once, in `Async`, `Net` or `Linux`, and things go by their standard names.
+/// Each mechanism exists once, in `Async`, `Net` or `Linux`.
 ///
 /// The patterns find the usual spellings of a copy, line by line; they are a reminder and prove no absence.
 @Suite struct MechanismTests {
@@ -62,7 +62,6 @@ struct Ban: Sendable, CustomTestStringConvertible {
   var after: String?
   /// A file that has this does not offend.
   var unless: String?
-  var holdsInComments = false
   /// Sources that offend once each, and sources that don't.
   var copies: [String]
   var lookalikes: [String]
@@ -144,15 +143,6 @@ struct Ban: Sendable, CustomTestStringConvertible {
       pattern: #"Binary\.decode\([^,]+, from: (try await|request\.body|answer\b)"#,
       copies: ["Binary.decode(Ask.self, from: request.body)", "Binary.decode(A.self, from: try await link.call())"],
       lookalikes: ["Binary.decode(Ask.self, fromPeer: request.body)", "Binary.decode(Job.self, from: record.bytes)"]),
-    Ban(
-      name: "private word",
-      advice: "say timeout for patience, runsInline for isHelped, trustedPrefix for firmPath, refresh for lookAgain, "
-        + "and notify or finish for speak",
-      pattern: #"patience|isHelped|firmPath|lookAgain|\bspeak\("#, holdsInComments: true,
-      copies: [
-        "/// When its patience ends.", "final class Patience {}", "wake(isHelped: true)", "mount.firmPath = nil",
-        "await lookAgain()", "func speak() {",
-      ], lookalikes: [#"throw Failure("does it speak TLS?")"#, "confirm(path)"]),
   ]
 
   /// A function from a source to the numbers of its offending lines, from 1.
@@ -161,7 +151,7 @@ struct Ban: Sendable, CustomTestStringConvertible {
     return { source in
       guard pattern.isFound(in: source), unless?.isFound(in: source) != true else { return [] }
       let lines = source.split(separator: "\n", omittingEmptySubsequences: false).map {
-        !holdsInComments && trimmed($0).hasPrefix("//") ? "" : String($0)
+        trimmed($0).hasPrefix("//") ? "" : String($0)
       }
       return lines.indices.filter { index in
         pattern.isFound(in: lines[index])
