@@ -2,11 +2,11 @@
 ///
 ///     The page's introduction, in Markdown.
 ///     == restart                         a section: the ends of the paths at which its block stands
-///     > What the block is for.           the first such line also describes the block in its parents' tables
+///     > What the block is for.           a paragraph; each section needs one
 ///     delay | meaning                    the default is taken from the code
 ///     name | default | meaning           a default that the code does not give by itself; `-` for none
 ///     name | type | default | meaning    for drivers, which have no schema
-///     block | .                          a block, described by its own section
+///     block | .                          a block that its own section describes: only a link to that
 ///     a, b | Refused.                    several names in one row
 ///
 /// A meaning that begins with "Refused" or "No effect" also covers everything in a block of that name.

@@ -37,52 +37,74 @@ enum Reference: String, CaseIterable {
   }
 
   private static var cliPage: [String] {
-    func options(_ flags: [Flag]) -> String {
-      let rows = flags.map { flag in
-        switch flag.kind {
-        case .bool: ["`-\(flag.name)`", flag.help]
-        case .value(let placeholder), .repeated(let placeholder): ["`-\(flag.name)=<\(placeholder)>`", flag.help]
-        }
-      }
-      return table(["option", "meaning"], rows)
+    let head: [String] = ["option", "meaning"]
+    let commands = CommandRegistry.commands.sorted { $0.path.lexicographicallyPrecedes($1.path) }
+
+    // An option that many commands share word for word is explained once.
+    let leastSharing = 5
+    var uses: [[String]: Int] = [:]
+    for command in commands {
+      for flag in command.flags { uses[cells(of: flag), default: 0] += 1 }
     }
-    var page = [
+    let shared: [[String]] = uses.filter { $0.value >= leastSharing }.map { $0.key }
+
+    var page: [String] = [
       "# CLI reference",
       "`serai agent` and `serai config validate` are in the [configuration reference](configuration.md).",
-      "## Options of every command that talks to an agent", options(generalFlags),
+      "## Options of every command that talks to an agent", table(head, generalFlags.map { cells(of: $0) }),
+      "## Shared options", "Each command lists those that it takes.",
+      table(head, shared.sorted { $0.lexicographicallyPrecedes($1) }),
     ]
-    for command in CommandRegistry.commands.sorted(by: { $0.path.lexicographicallyPrecedes($1.path) }) {
+    for command in commands {
       let usage = (["serai"] + command.path + [command.arguments]).filter { !$0.isEmpty }.joined(separator: " ")
       page += ["## `\(usage)`", command.summary]
       if !command.details.isEmpty { page.append("```\n\(command.details)\n```") }
-      if !command.flags.isEmpty { page.append(options(command.flags)) }
+
+      let rows: [[String]] = command.flags.map { cells(of: $0) }
+      let own: [[String]] = rows.filter { !shared.contains($0) }
+      if !own.isEmpty { page.append(table(head, own)) }
+
+      let names: String = rows.filter { shared.contains($0) }.map { $0[0] }.joined(separator: ", ")
+      if !names.isEmpty { page.append("[Shared options](#shared-options): \(names).") }
     }
     return page
   }
 
+  private static func cells(of flag: Flag) -> [String] {
+    switch flag.kind {
+    case .bool: ["`-\(flag.name)`", flag.help]
+    case .value(let placeholder), .repeated(let placeholder): ["`-\(flag.name)=<\(placeholder)>`", flag.help]
+    }
+  }
+
   private static var apiPage: [String] {
-    let rows = API.routes.map { route in
-      let place =
+    // Routes that differ only in their methods share a row.
+    var methods: [[String]: [String]] = [:]
+    for route in API.routes {
+      let place: String =
         switch route.place {
         case .agent: "the agent asked"
-        case .server: "a server; writes by the leader"
+        case .server: "a server"
         case .leader: "the leader"
         case .scheduler: "the leader; with `stale` a server"
         case .anyServer: "any server"
         case .allocation, .queriedAllocation: "the allocation's client"
-        case .node: "the agent that `node_id` or `server_id` names"
+        case .node: "the named agent"
         }
-      return [
-        "`/\(route.pattern.joined(separator: "/"))`", route.methods.map(\.rawValue).joined(separator: ", "), place,
-        route.right.summary, route.isFiltered ? "yes" : "",
-      ]
+      let path: String = route.pattern.joined(separator: "/")
+      let key: [String] = ["`/\(path)`", place, route.right.summary, route.isFiltered ? "yes" : ""]
+      methods[key, default: []].append(contentsOf: route.methods.map(\.rawValue))
     }
+
+    var rows: [[String]] = []
+    for (key, names) in methods { rows.append([key[0], names.joined(separator: ", "), key[1], key[2], key[3]]) }
     return [
       "# HTTP API reference",
       """
       Every route. Bodies, headers and blocking queries are those of
       [Nomad](https://developer.hashicorp.com/nomad/api-docs). Any agent accepts any request and forwards it to the agent
-      that answers it. `:name` is one path segment, `:name*` one or more.
+      that answers it. Where that is "a server", the leader answers the writes. "The named agent" is the one that
+      `node_id` or `server_id` names. `:name` is one path segment, `:name*` one or more.
       """,
       table(
         ["path", "methods", "answered by", "needs with ACLs on", "`?filter=`"],
@@ -90,9 +112,13 @@ enum Reference: String, CaseIterable {
     ]
   }
 
+  /// A Markdown table, without the columns that are empty in every row.
   static func table(_ head: [String], _ rows: [[String]]) -> String {
-    ([head, head.map { _ in "---" }] + rows).map { row in
-      "| " + row.map { $0.replacing("|", with: "\\|").replacing("\n", with: " ") }.joined(separator: " | ") + " |"
+    let columns: [Int] = head.indices.filter { column in rows.contains { !$0[column].isEmpty } }
+    let lines: [[String]] = [head, head.map { _ in "---" }] + rows
+    return lines.map { line -> String in
+      let texts: [String] = columns.map { line[$0].replacing("|", with: "\\|").replacing("\n", with: " ") }
+      return "| " + texts.joined(separator: " | ") + " |"
     }.joined(separator: "\n")
   }
 }

@@ -69,11 +69,21 @@ struct SchemaPage {
       }
       var cases: [(name: String, block: JSONObject)] = []
       for place in ordered where cases.isEmpty { cases = try defaults(place) }
-      let rows = section.rows.map { cells(of: $0, at: ordered[0], cases) }
+      var rows: [[String]] = []
+      var blocks: [String] = []
+      for row in section.rows {
+        if let block = mention(of: row, at: ordered[0]) {
+          blocks.append(block)
+        } else {
+          rows.append(cells(of: row, at: ordered[0], cases))
+        }
+      }
+
       let links = (parents[index] ?? []).sorted().map { "[\(sections[$0].title)](\(sections[$0].anchor))" }
       paragraphs += ["## \(section.title)"] + section.paragraphs
       if !links.isEmpty { paragraphs.append("Allowed in: \(links.joined(separator: ", ")).") }
-      if !rows.isEmpty { paragraphs.append(Reference.table(["name", "type", "default", "meaning", "JSON"], rows)) }
+      if !rows.isEmpty { paragraphs.append(Reference.table(["name", "type", "default", "meaning"], rows)) }
+      if !blocks.isEmpty { paragraphs.append("Contains: \(blocks.joined(separator: ", ")).") }
     }
     problems = Set(problems).sorted()
   }
@@ -113,16 +123,26 @@ struct SchemaPage {
     }
   }
 
+  /// A link to a block that only its own section describes, with its type. Nil for any other row.
+  private func mention(of row: Meanings.Row, at place: BlockPlace) -> String? {
+    guard row.meaning == ".", let child = place.child(row.names[0]), let step = child.steps.last,
+      let index = section(of: child)
+    else { return nil }
+
+    let keys: [String] = row.names.compactMap { place.schema.blocks[$0]?.key }
+    let notes: [String] = [Self.describe(step), row.statedDefault ?? "", Self.jsonNote(keys, for: row)]
+    let text: String = notes.filter { !$0.isEmpty }.joined(separator: ", ")
+    return "[\(row.title)](\(sections[index].anchor)) (\(text))"
+  }
+
   private mutating func cells(of row: Meanings.Row, at place: BlockPlace, _ cases: [(name: String, block: JSONObject)])
     -> [String]
   {
-    guard row.effect == .acts else { return [row.title, "", "", row.text, ""] }
+    guard row.effect == .acts else { return [row.title, "", "", row.text] }
     if let child = place.child(row.names[0]), let step = child.steps.last, let index = section(of: child) {
-      let keys = row.names.compactMap { place.schema.blocks[$0].map { "`\($0.key)`" } }
-      return [
-        "[\(row.title)](\(sections[index].anchor))", Self.describe(step), row.statedDefault ?? "",
-        row.meaning == "." ? sections[index].paragraphs[0] : row.text, keys.joined(separator: ", "),
-      ]
+      let keys: [String] = row.names.compactMap { place.schema.blocks[$0]?.key }
+      let link: String = "[\(row.title)](\(sections[index].anchor))"
+      return [Self.nameCell(link, keys, for: row), Self.describe(step), row.statedDefault ?? "", row.text]
     }
     let attributes = row.names.compactMap { place.schema.attributes[$0] }
     let derived = Self.distinct(attributes.map { Self.defaultText(of: $0, cases) })
@@ -132,11 +152,30 @@ struct SchemaPage {
       problems.append("\(place.path).\(row.names[0]): the code gives the default \(derived): remove \(stated)")
     }
     // A shorthand has no member of its own.
-    let keys = attributes.map(\.key).filter { $0.first?.isUppercase == true }.map { "`\($0)`" }
-    return [
-      row.title, Self.distinct(attributes.map { Self.describe($0.kind) }), row.statedDefault ?? derived, row.text,
-      Self.distinct(keys),
-    ]
+    let keys: [String] = attributes.map(\.key).filter { $0.first?.isUppercase == true }
+    let types: String = Self.distinct(attributes.map { Self.describe($0.kind) })
+    return [Self.nameCell(row.title, keys, for: row), types, row.statedDefault ?? derived, row.text]
+  }
+
+  private static func nameCell(_ title: String, _ keys: [String], for row: Meanings.Row) -> String {
+    let note: String = jsonNote(keys, for: row)
+    return note.isEmpty ? title : "\(title) (\(note))"
+  }
+
+  /// Names the row's members in JSON. Empty if they are its names in CamelCase, which the page's introduction states.
+  private static func jsonNote(_ keys: [String], for row: Meanings.Row) -> String {
+    let usual: [String] = row.names.map { camelCase($0) }
+    if keys.isEmpty || keys == usual { return "" }
+    return "JSON " + distinct(keys.map { "`\($0)`" })
+  }
+
+  private static func camelCase(_ name: String) -> String {
+    var result: String = ""
+    for word in name.split(separator: "_") {
+      result += word.prefix(1).uppercased()
+      result += String(word.dropFirst())
+    }
+    return result
   }
 
   private static func distinct(_ texts: [String]) -> String {
