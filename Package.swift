@@ -106,7 +106,7 @@ let shims: [Target] = [
   .systemLibrary(name: "CTimex", path: "CShims/CTimex"),
   shim("CHostFiles"),
   shim("CSocketRights"),
-  .target(name: "CCallBroker", path: "Sources/Node/Sandbox/Isolation/Broker"),
+  shim("CCallBroker"),
   shim("CLoop"),
   shim("CFileTrees"),
   shim("CTransfer"),
