@@ -232,8 +232,8 @@ test-regions: integration-tests ## two regions of three servers in network names
 test-numbers: integration-tests ## more extreme values in every number of every route and RPC method; as root
 	SERAI_ALL_SEEDS=1 SERAI_NUMERIC_ROUNDS=48 $(RUN_TESTS) NumericFieldTests
 
-# The commit of the last release in docs/operate/upgrading.md.
-LAST_RELEASE := 9631aaeb
+# The commit of the last release in CHANGELOG.md.
+LAST_RELEASE := beacb9eb
 RELEASED := $(BUILD)/released/$(LAST_RELEASE)
 $(RELEASED): | packages-agents
 	Tests/Support/Released/build.sh $(LAST_RELEASE) $@ $(SWIFT_BUILD) $(ONE_BUILD_FLAGS)

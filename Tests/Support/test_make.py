@@ -95,9 +95,9 @@ class TargetTests(FolderTest):
         self.assertNotIn("-wmo", self.plan("run"))
 
     def test_the_upgrade_starts_from_the_last_release(self) -> None:
-        manual = (PROJECT / "docs/operate/upgrading.md").read_text()
-        commits = re.findall(r"^\| [\d.]+ \| `([0-9a-f]+)` \|", manual, re.MULTILINE)
-        self.assertIn(f"Released/build.sh {commits[-1]} ", self.plan("test-upgrade"))
+        changelog = (PROJECT / "CHANGELOG.md").read_text()
+        commits = re.findall(r"^\| [\d.]+ \| `([0-9a-f]+)` \|", changelog, re.MULTILINE)
+        self.assertIn(f"Released/build.sh {commits[0]} ", self.plan("test-upgrade"))
 
     def test_one_failed_simulation_fails_the_run_but_stops_no_other(self) -> None:
         command = [PROJECT / "Tests/Support/run-simulations.sh", self.stand_in("sim", '[ "$2" != 1 ]')]

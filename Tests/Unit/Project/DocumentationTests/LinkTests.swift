@@ -13,7 +13,7 @@ import Testing
   }
 
   @Test func everyLinkLeadsToAFileAndAHeading() throws {
-    for page in try ["README.md"] + Pages.all() {
+    for page in try ["README.md", "CHANGELOG.md"] + Pages.all() {
       for link in Self.links(in: try Pages.text(page)) {
         let parts = link.split(separator: "#", omittingEmptySubsequences: false).map(String.init)
         let target = parts[0].isEmpty ? page : "\(Files.parent(of: page))/\(parts[0])"
