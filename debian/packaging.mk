@@ -32,7 +32,7 @@ FILES = $(WORK)/$(TARBALL)
 package-files: $(NEEDS_PROGRAMS)
 	rm -rf $(WORK) && mkdir -p $(FILES) $(PACKAGE_FOLDER)
 	for program in $(PROGRAM_NAMES); do $(STRIP_TO) $(PROGRAM_FOLDER)/$$program $(FILES)/$$program || exit 1; done
-	cp -r debian/common/* README.md LICENSE docs $(FILES)
+	cp -r debian/common/* README.md CHANGELOG.md LICENSE docs $(FILES)
 # The tools below run install.sh, which must not see the caller's choice of paths.
 PACKAGE_ENVIRONMENT = env -u MAKEFLAGS -u CONFDIR -u DATADIR -u ZSHDIR EMULATOR=$(EMULATOR)
 

@@ -24,7 +24,7 @@ hosts. It reads Nomad's job files and serves Nomad's commands and HTTP API.
 %install
 DESTDIR=%{buildroot} PREFIX=/usr UNITDIR=/usr/lib/systemd/system ZSHDIR=/usr/share/zsh/site-functions %{serai_files}/install.sh
 mkdir -p %{buildroot}/usr/share/doc/serai
-cp -r %{serai_files}/README.md %{serai_files}/LICENSE %{serai_files}/docs %{buildroot}/usr/share/doc/serai
+cp -r %{serai_files}/README.md %{serai_files}/CHANGELOG.md %{serai_files}/LICENSE %{serai_files}/docs %{buildroot}/usr/share/doc/serai
 
 # Installing does not start the agent: that would make the host a cluster of its own. An upgrade restarts one that runs.
 %post
