@@ -118,7 +118,7 @@ let shims: [Target] = [
 ]
 
 let modules: [Target] = [
-  module("Base/Locks"),
+  module("Base/Locks", ["CLockCheck"]),
   module("Base/Linux", ["CLinux"]),
   module("Base/Async", ["Linux"]),
   module("Base/Net", ["CNet", "Linux"]),
