@@ -122,7 +122,7 @@ let modules: [Target] = [
   module("Base/Linux", ["CLinux"]),
   module("Base/Async", ["Linux"]),
   module("Base/Net", ["CNet", "Linux"]),
-  module("Base/LocalPeers", ["Linux"]),
+  module("Base/LocalPeers", ["Linux", "Net"]),
   module("Base/Log", ["Async", "BaseEncoding"]),
   module("Base/Telemetry", ["Linux"]),
   module("Base/BaseEncoding"),
@@ -327,14 +327,15 @@ let modules: [Target] = [
     [
       "API", "Artifact", "Async", "Autoscaling", "BaseEncoding", "CCommit", "CNet", "Client", "ClientConfig", "Cloud",
       "Codec", "ConsulAPI", "Digests", "Doctor", "Drivers", "Fingerprint", "HCL", "HTTP", "Images", "JWT", "Linux",
-      "Log", "LogForwarding", "Membership", "Model", "Net", "Notifications", "Replica", "Server", "Services", "State",
-      "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
+      "LocalPeers", "Log", "LogForwarding", "Membership", "Model", "Net", "Notifications", "Replica", "Server",
+      "Services", "State", "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
     ]),
   module(
     "Interface/CommandLine",
     [
       "ACL", "Artifact", "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "Explain", "FilterExpression", "HCL",
-      "HTTP", "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
+      "HTTP", "Images", "Jobspec", "Linux", "LocalPeers", "Log", "Model", "Net", "Server", "TLS", "TemplateEngine",
+      "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),

@@ -54,22 +54,29 @@ public struct LocalProcess: Sendable {
     isInOurPIDNamespace = numbers("NSpid:").count == 1
   }
 
-  /// Whether the process is a supervisor or belongs to a task, of any agent on this host. True if /proc cannot tell.
+  /// Whether the process runs as root or as our own user.
+  public var isRootOrOurUser: Bool { uid == 0 || uid == geteuid() }
+
+  /// Whether the process is in a container's pid namespace or in a task's cgroup. True if /proc cannot tell.
+  public var isConfined: Bool {
+    !isInOurPIDNamespace || cgroupsApartFromOurs?.contains(where: Self.isTaskCgroup) ?? true
+  }
+
+  /// Whether the process is confined, or is a supervisor or below one, of any agent on this host. True if /proc cannot tell.
   ///
   /// Neither sign is enough alone: a task may have no cgroup of its own, and it outlives a supervisor that is killed.
   public var belongsToTask: Bool {
-    guard let cgroups = cgroupsApartFromOurs else { return true }
-    if cgroups.contains(where: Self.isTaskCgroup) { return true }
-    return descends { $0.first?.hasSuffix("serai-supervisor") == true }
+    isConfined || descends { _, arguments in arguments.first?.hasSuffix("serai-supervisor") == true }
   }
 
   /// Whether the process is an agent or was started by an agent, which connects wherever a job tells it to. True if /proc
   /// cannot tell.
   public var belongsToAgent: Bool {
-    pid == getpid()
-      || descends {
-        $0.dropFirst().first == "agent" && $0.first?.fields(separatedBy: "/").last?.hasPrefix("serai") == true
-      }
+    descends { pid, arguments in
+      let program = arguments.first?.fields(separatedBy: "/").last ?? ""
+      let isAgent = arguments.dropFirst().first == "agent" && ["serai", "nomad"].contains(where: program.hasPrefix)
+      return isAgent || pid == getpid()
+    }
   }
 
   /// Whether the process is systemd or one of its system services, other than the service that we run in. Such a service may
@@ -96,12 +103,12 @@ public struct LocalProcess: Sendable {
     return theirs.fields(separatedBy: "\n").filter { !shared.contains($0) }
   }
 
-  /// Whether the arguments of this process or of an ancestor match. True if one of them ends meanwhile.
-  private func descends(from matches: ([Substring]) -> Bool) -> Bool {
+  /// Whether this process or an ancestor matches. True if one of them ends meanwhile.
+  private func descends(from matches: (_ pid: Int32, _ arguments: [Substring]) -> Bool) -> Bool {
     var process = self
     for _ in 0..<Self.maximumAncestors {
       guard let arguments = try? Files.readText("/proc/\(process.pid)/cmdline") else { return true }
-      if matches(arguments.fields(separatedBy: "\0")) { return true }
+      if matches(process.pid, arguments.fields(separatedBy: "\0")) { return true }
       if process.parentPID == 0 { return false }
 
       guard let parent = LocalProcess(pid: process.parentPID) else { return true }

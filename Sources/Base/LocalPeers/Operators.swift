@@ -13,7 +13,7 @@ public enum Operators {
   /// The operators are root, our own user, the user who started us through sudo, and the members of `groupName`.
   public static func includes(_ process: LocalProcess) -> Bool {
     let hasAccount = users.contains(process.uid) || groupID.map(process.groups.contains) == true
-    return hasAccount && process.isInOurPIDNamespace && !process.belongsToTask
+    return hasAccount && !process.belongsToTask
   }
 
   /// The same for the other end of a Unix socket that has just been connected or accepted.

@@ -87,6 +87,9 @@ public struct API: Sendable {
   private func respond(to request: HTTPRequest, _ found: Router.Finding, requiresToken: Bool = false) async
     -> HTTPResponse
   {
+    var request: HTTPRequest = request
+    if case .route(let route, _) = found { request = await context.vouched(request, for: route) }
+
     var outcome = RequestOutcome(request: request)
     guard let audit = context.audit else {
       return await attempt(request, found, requiresToken: requiresToken, &outcome)
@@ -136,7 +139,7 @@ public struct API: Sendable {
             "error": filter.text(failure.message),
           ])
       }
-      var response = failure.response
+      var response = await context.advising(failure, to: outcome).response
       if isAskedAgain { response.headers[Self.notLeaderHeader] = "1" }
       return response
     }
@@ -172,7 +175,9 @@ public struct API: Sendable {
       }
       try refuseWhatIsNotThere(request, route)
       if case .authoritative(let isReplicated) = route.region, let server = context.server,
-        server.authoritativeRegion != region, isReplicated(request, server.reader)
+        server.authoritativeRegion != region, isReplicated(request, server.reader),
+        // Regions copy each other's ACLs only with `acl { enabled = true }`.
+        !route.needsACLs || context.configuredAccess == .tokens
       {
         outcome.wasHandedOn = true
         return try await context.forwardToAuthoritativeRegion(request)
@@ -220,7 +225,7 @@ public struct API: Sendable {
   private func perform(_ request: APIRequest, _ route: Route, _ outcome: inout RequestOutcome) async throws
     -> HTTPResponse
   {
-    if route.needsACLs, !context.enforcesACLs { throw APIError.aclsDisabled }
+    if route.needsACLs, context.configuredAccess == .open { throw APIError.aclsDisabled }
     let first: APIRequest = try await admitted(request, route, &outcome)
     if first.deferredRight == nil { try await context.audit?.recordReceipt(of: outcome) }
     let response: HTTPResponse = try await route.handle(first, context)
@@ -259,18 +264,19 @@ public struct API: Sendable {
   /// function that both boxes a typed error and throws another.
   @inline(never) private func sendsTokenLater(_ request: APIRequest) async throws -> Bool {
     guard request.http.bearer.isEmpty, try request.flag("ws_handshake") else { return false }
-    return await context.requiresRights
+    return await context.requiresRights(of: request.http)
   }
 
   /// A request whose token is still to come goes only to a client that will check it.
   private func requireTokenChecks(at connection: RPCConnection) async throws {
     guard connection.peer?.role == .client else { return }
     do throws(RPCError) {
-      _ = try await connection.call(method: ClientRPC.checksTokens, body: [], timeout: Server.requestTimeout)
+      let answer = try await connection.call(method: ClientRPC.checksTokens, body: [], timeout: Server.requestTimeout)
+      if context.configuredAccess == .tokens || answer == ClientRPC.checksTokensByDefault { return }
     } catch {
       guard error.code == .unimplemented else { throw error }
-      throw APIError.denied("the node's client is too old to check a token: upgrade it, or send the token in a header")
     }
+    throw APIError.denied("the node's client is too old to check a token: upgrade it, or send the token in a header")
   }
 
   private func handOn(_ request: APIRequest, _ route: Route, over connection: RPCConnection) async throws
@@ -334,7 +340,9 @@ public struct API: Sendable {
       local: {
         seen.wasHandedOn = false
         // A leader that was just elected may not have applied the deletion of a token yet.
-        if context.enforcesACLs, server.raftStatus.isTakingOver { try await server.confirmRead(isConsistent: false) }
+        if context.configuredAccess != .open, server.raftStatus.isTakingOver {
+          try await server.confirmRead(isConsistent: false)
+        }
         if case .scheduler = route.place { try await server.confirmRead(isConsistent: try request.flag("consistent")) }
         return try await perform(request, route, &seen)
       },

@@ -22,8 +22,8 @@ public struct APIContext: Sendable {
   public let logger: Logger
   /// Parses jobspecs in child processes; nil where the API is embedded in a program that can't be one.
   public let parsers: ParserPool?
-  /// Whether this agent's own configuration has ACLs on.
-  public let enforcesACLs: Bool
+  /// What this agent's own configuration says; `access` is what is in force.
+  let configuredAccess: APIAccess
   /// Nil unless the agent keeps one.
   let audit: AuditLog?
   let resolver: CallerResolver
@@ -43,11 +43,11 @@ public struct APIContext: Sendable {
 
   /// A context; an agent plays at least one of the two parts.
   /// - Parameters:
-  ///   - enforcesACLs: for an agent that is only a client; a server's own configuration says so.
+  ///   - access: for an agent that is only a client; a server's own configuration says so.
   ///   - tokenCacheLifetime: how long such an agent follows a token after it has asked a server about it.
   public init(
     server: Server?, client: Client?, membership: Membership? = nil, agent: any AgentInformation, logger: Logger,
-    parsers: ParserPool? = nil, enforcesACLs: Bool = false, tokenCacheLifetime: Nanoseconds = .seconds(30),
+    parsers: ParserPool? = nil, access: APIAccess = .operators, tokenCacheLifetime: Nanoseconds = .seconds(30),
     audit: AuditLog? = nil
   ) {
     self.server = server
@@ -56,7 +56,7 @@ public struct APIContext: Sendable {
     self.agent = agent
     self.logger = logger
     self.parsers = parsers
-    self.enforcesACLs = server?.configuration.acl.isEnabled ?? enforcesACLs
+    configuredAccess = server.map { APIAccess($0.configuration.acl) } ?? access
     self.audit = audit
     resolver = CallerResolver(lifetime: tokenCacheLifetime)
     audit?.hide(secrets)
@@ -70,7 +70,7 @@ public struct APIContext: Sendable {
   }
 
   /// What must not be logged.
-  var secrets: SecretFilter.Source { SecretFilter.Source(server: server, enforcesACLs: enforcesACLs) }
+  var secrets: SecretFilter.Source { SecretFilter.Source(server: server, enforcesACLs: configuredAccess != .open) }
 
   /// Whether the server knows who leads, as answers say it.
   var knowsLeader: Bool { server?.raftStatus.leader != nil }

@@ -24,7 +24,7 @@ extension NodeCredential {
 
 /// Decides who may send API requests over the RPC port. That port is not subject to `addresses.http` or
 /// `verify_https_client`, so only the cluster's own agents are served. That gives a request no rights: it is checked by the token that it
-/// carries.
+/// carries, or by what a server says of its sender.
 enum ForwardingAccess {
   /// What a client may read before it has ever registered, which it cannot do while there is no leader.
   private static let openPaths: Set<String> = [
@@ -49,5 +49,15 @@ enum ForwardingAccess {
       .permissionDenied,
       "the RPC port serves API requests only to servers and registered clients: use a server's HTTP address, or wait "
         + "until this client has registered")
+  }
+
+  /// What is believed of a forwarded request's sender. Only servers vouch, or root on any node would own the cluster.
+  /// - Parameter claim: the number of a `Vouch`.
+  static func vouch(_ claim: Int, of peer: RPCPeer?, _ context: APIContext) async -> Vouch {
+    guard let peer, peer.role == .server else { return .nobody }
+    guard claim == 0 else { return Vouch(rawValue: claim) ?? .nobody }
+
+    // A server that is still to be upgraded serves everybody, so its region closes only with the last server.
+    return await context.access == .operators && peer.region == context.agent.region ? .operator : .nobody
   }
 }

@@ -28,6 +28,8 @@ public enum HTTPOverRPC {
     var headers: [Header] = []
     var remoteAddress = ""
     var node: NodeCredential = NodeCredential()
+    /// The number of a `Vouch`; 0 from an agent that knows none.
+    var vouch: Int = 0
 
     mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "Method", &method)
@@ -36,6 +38,7 @@ public enum HTTPOverRPC {
       v.field(4, "RemoteAddress", &remoteAddress)
       v.field(5, "NodeID", &node.id)
       v.field(6, "SecretID", &node.secret)
+      v.field(7, "Vouch", &vouch)
     }
   }
 
@@ -66,6 +69,7 @@ public enum HTTPOverRPC {
   ) async throws -> HTTPResponse {
     var message = Request()
     message.node = node
+    message.vouch = request.vouch.rawValue
     message.method = request.method.rawValue
     message.target = request.target.raw
     message.headers = request.headers.map { field in
@@ -149,9 +153,8 @@ public enum HTTPOverRPC {
     try api.context.server?.regions.requireMembership(toAnswer: request.connection)
     var headers = HTTPHeaders()
     for header in message.headers { headers.append(header.name, header.value) }
-    let head = HTTPRequest(
-      method: verb, target: target, headers: headers,
-      remoteAddress: message.remoteAddress)
+    var head = HTTPRequest(method: verb, target: target, headers: headers, remoteAddress: message.remoteAddress)
+    head.vouch = await ForwardingAccess.vouch(message.vouch, of: request.connection.peer, api.context)
     let answer: HTTPResponse = try await respond(to: head, stream, api)
     try await write(answer, to: stream, hasBody: message.method != HTTPMethod.head.rawValue)
     return true

@@ -46,6 +46,7 @@ final class Agent: Sendable {
     var http: HTTPServer?
     var consulAPI: HTTPServer?
     var taskAPI: HTTPServer?
+    var operatorSocket: OperatorSocket?
   }
 
   init(settings: Settings, object: JSONObject, logger: Logger) {
@@ -123,6 +124,10 @@ final class Agent: Sendable {
     let addresses = try http.start()
     parts.withLock { $0.http = http }
     let httpPort: UInt16 = addresses.lazy.compactMap { if case .tcp(_, let port) = $0 { port } else { nil } }.first ?? 0
+    let operatorSocket = try OperatorSocket(settings, port: httpPort, logger: logger) { [weak self] in
+      self?.parts.withLock { $0.api }
+    }
+    parts.withLock { $0.operatorSocket = operatorSocket }
     if configuration.client.enabled {
       try await startClient(
         paths.directory.clientStatePath, paths.directory.allocationsPath, endpoint, httpPort: httpPort, rpcPort: rpcPort
@@ -140,7 +145,7 @@ final class Agent: Sendable {
     let api = API(
       context: APIContext(
         server: server, client: client, membership: membership, agent: information, logger: logger.named("http"),
-        parsers: ParserPool(program: "/proc/self/exe"), enforcesACLs: configuration.acl.enabled == true,
+        parsers: ParserPool(program: "/proc/self/exe"), access: APIAccess(aclEnabled: configuration.acl.enabled),
         tokenCacheLifetime: configuration.acl.cacheLifetime, audit: audit))
     let telemetry = try AgentTelemetry(settings, api: api, http: http, logger: logger.named("telemetry"))
     parts.withLock { ($0.api, $0.telemetry) = (api, telemetry) }
@@ -222,6 +227,7 @@ final class Agent: Sendable {
     configuration.maxConnectionsPerClient = settings.configuration.limits.httpMaxConnsPerClient
     configuration.security = try TLSFiles(settings.configuration)?.http()
     configuration.largeBodies = HTTPOverRPC.largeBodies
+    configuration.makePeer = OperatorCheck.overTCP
     configuration.onRefusedBody = { [weak self] head, answer in
       self?.parts.withLock { $0.api }?.noteRefusal(of: head, answer)
     }
@@ -230,10 +236,7 @@ final class Agent: Sendable {
     }
     configuration.responseHeaders = settings.configuration.httpHeaders
     let origins = CrossOriginGuard(responseHeaders: settings.configuration.httpHeaders)
-    let ui = WebUI(
-      settings.configuration.ui, files: getenv("SERAI_UI_DIR").map { .directory(String(cString: $0)) } ?? .embedded,
-      region: settings.configuration.region, enforcesACLs: settings.configuration.acl.enabled == true,
-      verifiesClients: configuration.security?.clientAuthority != nil)
+    let ui = settings.webUI(verifiesClients: configuration.security?.clientAuthority != nil)
     return try HTTPServer(configuration: configuration) { [weak self] request in
       if let refusal = origins.refusal(of: request) {
         return self?.parts.withLock { $0.api }?.refusing(request, with: refusal) ?? .inline { refusal }
@@ -386,7 +389,9 @@ final class Agent: Sendable {
     await running.client?.stop(endingTasks: settings.isDevelopment)
     await running.consulAPI?.stop(drain: .zero)
     await running.taskAPI?.stop(drain: .zero)
+    async let socketIsClosed: Void? = running.operatorSocket?.server.stop(drain: .seconds(2))
     await running.http?.stop(drain: .seconds(2))
+    await socketIsClosed
     await running.membership?.stop()
     await running.server?.stop()
     await running.endpoint?.close()
@@ -463,6 +468,15 @@ final class Agent: Sendable {
       logger.warn("these changed options require a restart", ["options": waiting.joined(separator: ", ")])
     }
     logger.info("configuration reloaded", ["log_level": configuration.logLevel])
+  }
+}
+
+extension Settings {
+  /// The web UI that an HTTP server of this agent serves.
+  func webUI(verifiesClients: Bool) -> WebUI {
+    WebUI(
+      configuration.ui, files: getenv("SERAI_UI_DIR").map { .directory(String(cString: $0)) } ?? .embedded,
+      region: configuration.region, enforcesACLs: configuration.acl.enabled != false, verifiesClients: verifiesClients)
   }
 }
 

@@ -73,6 +73,10 @@ public enum AgentCommand {
         errors.write(line: NoEffect.warning(option))
       }
       for warning in ConfigurationCheck.warnings(configuration) { errors.write(line: warning) }
+
+      let settings = Settings(configuration, isDevelopment: false, version: SeraiVersion.text)
+      for warning in settings.exposureWarnings { errors.write(line: warning) }
+      if let note = settings.accessNote { errors.write(line: note) }
       output.write(line: "Configuration is valid!")
       return 0
     } catch {

@@ -11,6 +11,7 @@ extension Settings {
     server.security = try TLSFiles(configuration)?.http()
     // Monitoring systems hold a blocking query for each service, so `http_max_conns_per_client` does not apply.
     server.maxConnectionsPerClient = 0
+    server.makePeer = OperatorCheck.overTCP
     server.screen = { _, _ in .decided(.drop) }
     return try HTTPServer(configuration: server) { api.consulHandling(of: $0) }
   }

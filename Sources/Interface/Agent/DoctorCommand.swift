@@ -40,8 +40,10 @@ public struct DoctorCommand {
       (configuration, source) = (running.configuration, .ok("configuration", "that of the running agent"))
     }
     let installation: Installation = Self.installation(configuration)
+    let exposures: [Finding] = Settings(configuration, isDevelopment: false, version: SeraiVersion.text).exposures
+    let access: [Finding] = source.severity == .ok ? exposures : []
     let report = Report(
-      [source] + installation.findings() + certificates(configuration, try? agent.get())
+      [source] + access + installation.findings() + certificates(configuration, try? agent.get())
         + leader(configuration, try? agent.get())
         + leftovers(installation, agent))
     DescriptorSink(descriptor: STDOUT_FILENO).write(
@@ -193,7 +195,8 @@ public struct DoctorCommand {
         return ["complete", "failed", "lost"].contains(status) ? .ended : .live
       }.findings()
     } catch {
-      let fix: String = "with ACLs, set NOMAD_TOKEN and run `sudo -E serai doctor`; name the agent's files with -config"
+      let fix: String =
+        "with ACLs or on a client, set NOMAD_TOKEN and run `sudo -E serai doctor`; name the agent's files with -config"
       return [Finding(.warning, "leftovers", "not checked: \(error)", fix: fix)]
     }
   }

@@ -133,6 +133,7 @@ struct NumericTarget: Sendable {
   /// What each route reads its body as: its handler is run on a server of this process, with a body that cannot be read.
   func bodies() async throws -> [(method: HTTPMethod, route: Route, type: any Record.Type)] {
     var configuration = ServerConfiguration()
+    configuration.acl.isOpen = true
     configuration.logPath = agent.scratch.folder + "/probe.db"
     configuration.snapshotsPath = agent.scratch.folder + "/probe"
     try Files.makeDirectories(configuration.snapshotsPath, permissions: 0o700)

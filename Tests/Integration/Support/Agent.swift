@@ -10,6 +10,9 @@ import Testing
 final class Agent: Sendable {
   let scratch: Scratch
   let label: String
+  let role: Role
+  /// See `withTokenIfAsked`.
+  let managementToken = Mutex<String?>(nil)
   let httpPort: UInt16
   let rpcPort: UInt16
   let serfPort: UInt16
@@ -75,7 +78,7 @@ final class Agent: Sendable {
     }
   }
 
-  enum Role { case development, server, client(server: UInt16), clientOf([Agent]), both }
+  enum Role: Sendable { case development, server, client(server: UInt16), clientOf([Agent]), both }
 
   /// An agent that has not begun.
   /// - Parameter settings: more of the configuration file, in HCL.
@@ -94,6 +97,7 @@ final class Agent: Sendable {
     self.environment = environment
     self.host = host
     self.label = label
+    self.role = role
     httpPort = try ports?.http ?? FreePorts.next()
     rpcPort = try ports?.rpc ?? FreePorts.next()
     serfPort = try FreePorts.next()
@@ -115,9 +119,10 @@ final class Agent: Sendable {
     let all: String = settings + serverSettings
     let hasVerifier: Bool = ["vault", "consul", "oidc", "identity_algorithm"].contains { all.contains($0) }
 
-    // To an agent in another network namespace, the test and the agents of other namespaces are strangers.
-    let choosesAccess: Bool = closed || settings.contains(#/\b(acl|tls)\s*\{/#)
-    let isOpen: Bool = host.namespace != nil && !choosesAccess
+    // To an agent in another network or pid namespace, the test and the agents of other namespaces are strangers.
+    let isApart: Bool = !closed && (host.namespace != nil || launcher.joined().contains("--pid"))
+    let isOpen: Bool = isApart && !settings.contains(#/\bacl\s*\{/#)
+    let joinsOpenly: Bool = isApart && !isOpen && !all.contains("client_introduction")
     let path = try scratch.write(
       "\(label).hcl",
       """
@@ -134,6 +139,7 @@ final class Agent: Sendable {
         enabled          = \(server)
         bootstrap_expect = \(expect)
         \(hasVerifier ? "" : "identity_algorithm = \"EdDSA\"")
+        \(joinsOpenly ? "client_introduction { enforcement = \"none\" }" : "")
         \(serverSettings)
       }
       client {
@@ -152,6 +158,7 @@ final class Agent: Sendable {
     } else {
       arguments = ["agent", "-config", path]
     }
+    if server { scratch.servers.withLock { $0.append(self) } }
   }
 
   /// A development agent that answers.
@@ -263,6 +270,18 @@ final class Agent: Sendable {
     _ method: HTTPMethod, _ path: String, body: String? = nil, headers: HTTPHeaders = [:],
     timeout: Duration = .seconds(60)
   ) async throws -> Answer {
+    try await withTokenIfAsked { token in
+      var headers: HTTPHeaders = headers
+      headers["X-Nomad-Token"] = headers["X-Nomad-Token"] ?? token
+      return try await send(method, path, body: body, headers: headers, timeout: timeout)
+    } isRefusal: {
+      $0.status == .forbidden && headers["X-Nomad-Token"] == nil && Self.asksForToken($0.text)
+    }
+  }
+
+  private func send(_ method: HTTPMethod, _ path: String, body: String?, headers: HTTPHeaders, timeout: Duration)
+    async throws -> Answer
+  {
     var (headers, tls) = (headers, HTTPClientConfiguration.TLS())
     if headers["X-Nomad-Token"] == nil { headers["X-Nomad-Token"] = access?.token }
     tls.caFile = access?.caFile
@@ -293,9 +312,13 @@ final class Agent: Sendable {
   // MARK: - The command line
 
   func command(_ arguments: [String], in folder: String?) async throws -> Outcome {
-    var environment = ["NOMAD_ADDR": address]
-    (environment["NOMAD_CACERT"], environment["NOMAD_TOKEN"]) = (access?.caFile, access?.token)
-    return try await scratch.run(try program, arguments, environment: environment, in: folder)
+    try await withTokenIfAsked { token in
+      var environment = ["NOMAD_ADDR": address]
+      (environment["NOMAD_CACERT"], environment["NOMAD_TOKEN"]) = (access?.caFile, access?.token ?? token)
+      return try await scratch.run(try program, arguments, environment: environment, in: folder)
+    } isRefusal: {
+      Self.asksForToken($0.errors) || $0.code != 0 && Self.asksForToken($0.output)
+    }
   }
 
   /// Runs `serai` against this agent.

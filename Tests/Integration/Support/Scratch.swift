@@ -10,6 +10,8 @@ final class Scratch: Sendable {
   let name: String
   let folder: String
   let http = HTTPClient()
+  /// The test's agents that are servers.
+  let servers = Mutex<[Agent]>([])
   private let cleanUps = Mutex<[@Sendable () async throws -> Void]>([])
 
   private init() throws {
@@ -41,6 +43,7 @@ final class Scratch: Sendable {
     while let work = cleanUps.withLock({ $0.popLast() }) {
       do { try await work() } catch { Issue.record("clean up: \(error)") }
     }
+    servers.withLock { $0 = [] }
     do {
       try await AgentCgroups(name: name).remove()
       // The disks of the allocations and volumes that an agent has left.

@@ -5,6 +5,8 @@ extension ClientRPC {
   public static let resolveCaller: String = "ACL.ResolveCaller"
   /// From a server to a client, with nothing. A client that does not check tokens does not have this method.
   public static let checksTokens: String = "Node.ChecksTokens"
+  /// Its answer from a client that checks them also where no `acl` block is written. Others answer with nothing.
+  public static let checksTokensByDefault: [UInt8] = [1]
 }
 
 /// A client's question about the token of a request that it answers itself.

@@ -357,6 +357,8 @@ public struct NodeHeartbeatResponse: Record {
   public var checkInterval: Nanoseconds = .zero
   /// Whether the servers have ACLs on; the client then checks tokens, too.
   public var enforcesACLs: Bool = false
+  /// Whether the servers have `acl { enabled = false }`; nil if they do not say.
+  public var hasOpenAPI: Bool?
   /// Whether the node is ineligible for scheduling, for the labels of its metrics.
   public var isIneligible: Bool = false
   /// Whether the servers answer a report of image digests.
@@ -375,6 +377,7 @@ public struct NodeHeartbeatResponse: Record {
     v.field(4, "Status", &status)
     v.field(5, "CheckInterval", &checkInterval)
     v.field(60, "EnforcesACLs", &enforcesACLs)
+    v.field(160, "HasOpenAPI", &hasOpenAPI)
     v.field(145, "IsIneligible", &isIneligible)
     v.field(150, "AgreesOnImages", &agreesOnImages)
     v.field(151, "RollsOutTemplates", &rollsOutTemplates)

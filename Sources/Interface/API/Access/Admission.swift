@@ -7,17 +7,9 @@ internal import Server
 
 /// Authenticates requests and checks their routes' rights.
 extension APIContext {
-  /// Whether requests to this agent need rights. A client also follows its servers.
-  var requiresRights: Bool {
-    get async {
-      if enforcesACLs || server != nil { return enforcesACLs }
-      return await client?.serversEnforceACLs ?? false
-    }
-  }
-
   /// Fills in the request's caller and checks `right`. After a refusal the caller is still set, if its token is valid.
   func admit(_ request: inout APIRequest, to right: Right) async throws {
-    guard await requiresRights else { return request.caller = .unrestricted }
+    guard await requiresRights(of: request.http) else { return request.caller = .unrestricted }
     if right.isPublic { return }
     if right.filtersNamespaces { request.listedCapabilities = right.capabilities }
     do {

@@ -39,13 +39,14 @@ extension API {
     -> HTTPBodyVerdict
   {
     var request: APIRequest = head
+    request.http = await context.vouched(head.http, for: route)
     do {
       if requiresToken { try await context.requireToken(head.http) }
-      guard await context.requiresRights else { return await context.bodies.verdict(forUpTo: bytes) }
+      guard await context.requiresRights(of: request.http) else { return await context.bodies.verdict(forUpTo: bytes) }
       try await context.admit(&request, to: route.right.onHead)
     } catch {
       // Only another region knows its local tokens, and a client's servers may ask for none.
-      let serversAreOpen: Bool = context.server == nil ? await context.client?.serversEnforceACLs == false : false
+      let serversAreOpen: Bool = await context.serversMayBeOpen
       if !requiresToken, serversAreOpen || (!head.http.bearer.isEmpty && mayLeaveRegion(head, route)) {
         return .holdWithin(context.anonymousBodies)
       }
@@ -74,7 +75,7 @@ extension API {
       outcome.subjects = await route.subjects(of: &read, context, isTrusted: false)
     }
     await context.audit?.recordCompletion(of: outcome)
-    return error.response
+    return await context.advising(error, to: outcome).response
   }
 }
 

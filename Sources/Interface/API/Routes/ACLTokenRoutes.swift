@@ -6,7 +6,8 @@ internal import Server
 internal import State
 
 let aclTokenRoutes: [Route] = [
-  Route([.put, .post], "/v1/acl/bootstrap", .server, .public) { request, context in
+  Route([.put, .post], Route.bootstrapPath, .server, .public) { request, context in
+    try context.requireVouchForBootstrap(request.http)
     let text: String = try request.body(SecretRequest.self).bootstrapSecret
     guard let secret = Identifier(text), text.isEmpty || !secret.isNone else {
       throw APIError.badRequest("invalid acl token: BootstrapSecret must be a UUID")
@@ -23,13 +24,16 @@ let aclTokenRoutes: [Route] = [
   }.measured("acl.list_tokens", "acl.list").filtered(),
   Route([.put, .post], "/v1/acl/token", .server, .management) { request, context in
     let (given, server) = (try request.requiredBody(ACLToken.self), try context.theServer())
+    if given.global, context.configuredAccess != .tokens, !server.otherRegions.isEmpty {
+      throw APIError.badRequest("regions share tokens only with acl { enabled = true }: create a local token in each")
+    }
     return try request.answer(
       given.accessorID.isNone ? try await server.acl.createToken(given) : try await server.acl.putToken(given))
   }.measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken)
     .about(ACLToken.self, name: \.name),
   Route([.put, .post], "/v1/acl/token/onetime", .server, .anyToken) { request, context in
     guard let token = request.caller.token else {
-      throw APIError.badRequest("a one-time token stands for an ACL token, not for a workload identity")
+      throw APIError.badRequest("a one-time token stands for an ACL token, not for a workload identity or an operator")
     }
     let oneTime: OneTimeToken = try await context.theServer().acl.createOneTimeToken(for: token.accessorID)
     return try request.answer(oneTime, named: "OneTimeToken", index: oneTime.modifyIndex)
@@ -73,7 +77,10 @@ let ownTokenRoute = Route([.get], "/v1/acl/token/self", .server, .anyone()) { re
   case .token(let token): return try request.answer(state.withCurrentRoles(token.value))
   case .workload: throw APIError.notFound("ACL token not found: the request has a workload identity")
   case .anonymous: (accessor, placeholder.name, placeholder.policies) = ("anonymous", "Anonymous Token", ["anonymous"])
-  case .unchecked: (accessor, placeholder.name) = ("acls-disabled", "ACLs disabled token")
+  case .unchecked:
+    // To Nomad's tools this accessor says that they need no token, which holds for an operator too.
+    accessor = "acls-disabled"
+    placeholder.name = request.http.vouch == .operator ? "Operator" : "ACLs disabled token"
   }
   var token: JSONObject = try JSON.decode(JSONObject.self, from: JSON.encode(placeholder))
   token["AccessorID"] = .string(accessor)

@@ -1,30 +1,55 @@
+internal import Doctor
+internal import Server
+
 extension Settings {
   /// Whether the files ask for plain RPC, for machines that join without a token, and for a bootstrap by anybody.
   var joinsOpenly: Bool {
     configuration.acl.enabled == false || configuration.server.introduction.enforcement == "none"
   }
 
-  /// What this agent lets strangers on the network do, one sentence for each open port.
-  var exposureWarnings: [String] {
-    var warnings: [String] = []
+  /// What this agent lets strangers do, for the log, `doctor` and `config validate`.
+  var exposures: [Finding] {
+    var found: [Finding] = []
+    func add(_ message: String, fix: String) { found.append(Finding(.warning, "access", message, fix: fix)) }
+
     let tls: TLSSection = configuration.tls
-    let open: [String] = httpHosts.filter { !Self.isLoopback($0) }
-    if configuration.acl.enabled != true, !open.isEmpty {
+    if configuration.acl.enabled == false {
       let who: String = tls.enableHTTP && tls.verifyHTTPSClient ? "has a certificate of this cluster" : "can connect"
-      warnings.append(
-        "SECURITY: ACLs ARE OFF and the HTTP API listens on \(open.joined(separator: ", ")): anyone who \(who) can run "
-          + "anything as root on every node. Set acl { enabled = true } or bind the API to 127.0.0.1")
+      add(
+        "ACLs ARE OFF and the HTTP API listens on \(httpHosts.joined(separator: ", ")): any user or task that \(who) can "
+          + "run anything as root on every node", fix: "remove acl { enabled = false }")
+    } else if !tls.enableHTTP, !httpHosts.allSatisfy(Self.isLoopback) {
+      add("the HTTP API has no TLS, so tokens cross the network in clear text", fix: "set tls { http = true }")
     }
-    if configuration.acl.enabled == true, !open.isEmpty, !tls.enableHTTP {
-      warnings.append(
-        "SECURITY: the HTTP API has no TLS, so tokens cross the network in clear text. Set tls { http = true }")
+    guard configuration.server.enabled else { return found }
+
+    let closing: String =
+      configuration.acl.enabled == false
+      ? "remove acl { enabled = false }" : "remove client_introduction { enforcement = \"none\" }"
+    if joinsOpenly, !tls.enableRPC {
+      add("anyone who can connect to the RPC port can join as a server or client, and read all secrets", fix: closing)
     }
-    if configuration.server.enabled, !Self.isLoopback(rpcHost), !(tls.enableRPC && tls.verifyServerHostname) {
-      warnings.append(
-        "SECURITY: anyone who can connect to the RPC port can act as a server, with or without ACLs. Set tls { rpc = true, "
-          + "verify_server_hostname = true }")
+    if joinsOpenly, configuration.acl.enabled != false {
+      add("until the ACLs are bootstrapped, anyone who reaches the HTTP API can bootstrap them", fix: closing)
     }
-    return warnings
+    if tls.enableRPC, !tls.verifyServerHostname, !Self.isLoopback(rpcHost) {
+      add("any certificate of this cluster can act as a server", fix: "set tls { verify_server_hostname = true }")
+    }
+    return found
+  }
+
+  /// The same as lines of a log.
+  var exposureWarnings: [String] { exposures.map { "SECURITY: \($0.message); \($0.fix)" } }
+
+  /// What the callers of a server without an `acl` block need. Nil for other agents.
+  var accessNote: String? {
+    guard configuration.server.enabled, configuration.acl.enabled == nil else { return nil }
+    return """
+      Note: without an acl block, only root and the group serai on a server use the API without a token. Others need one:
+        users, also behind a reverse proxy: `serai acl token create` on a server, then NOMAD_TOKEN or the UI's sign-in
+        Traefik as a job: identity { env = true } and --providers.nomad.endpoint.token=${NOMAD_TOKEN}
+        Prometheus: authorization: { credentials_file: <a file with a token that has read-job> }
+      """
   }
 
   private static func isLoopback(_ host: String) -> Bool {

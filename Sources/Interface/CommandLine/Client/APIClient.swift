@@ -300,7 +300,9 @@ struct APIClient: Sendable {
 
   /// What stands before the path in every URL.
   func base() throws(HTTPClientError) -> String {
-    var base: URLParts = URLParts(try HTTPAddress(parsing: address).base)
+    let agent: HTTPAddress = try HTTPAddress(parsing: address)
+    var base: URLParts = URLParts(agent.base)
+    if operatorSocket(for: agent) != nil { base.scheme = "http" }
     if let auth = settings.httpAuth {
       let parts = auth.split(atASCII: ":", maxSplits: 1, omittingEmptySubsequences: false).map {
         String($0).pathEncoded
@@ -314,7 +316,8 @@ struct APIClient: Sendable {
   func configuration() throws(HTTPClientError) -> HTTPClientConfiguration {
     var configuration = HTTPClientConfiguration()
     configuration.isForAgent = true
-    configuration.unixSocketPath = try HTTPAddress(parsing: address).unixSocketPath
+    let agent: HTTPAddress = try HTTPAddress(parsing: address)
+    configuration.unixSocketPath = agent.unixSocketPath ?? operatorSocket(for: agent)
     configuration.tls.caFile = settings.caCertificate
     configuration.tls.caPath = settings.caPath
     configuration.tls.certificateFile = settings.clientCertificate
@@ -353,6 +356,8 @@ struct APIError: Error, CustomStringConvertible {
       case .unauthorized: "the token lacks permission for this: pass another with -token or NOMAD_TOKEN"
       case .forbidden where text.hasPrefix("Permission denied: ACL token expired"):
         "log in again, or pass another token with -token or NOMAD_TOKEN"
+      // The agent has said how to get a credential.
+      case .forbidden where text.contains("in the group serai") || text.contains("NOMAD_TOKEN"): nil
       // Other things are forbidden to everybody.
       case .forbidden where text.hasPrefix("Permission denied"):
         "the token lacks permission for this: pass another with -token or NOMAD_TOKEN"

@@ -45,7 +45,7 @@ struct ClientMethod: Sendable {
       client, request, stream in
       try await client.sendVolumeData(try decoded(request), to: stream)
     },
-    ClientRPC.checksTokens: .call(by: .server, reading: nil) { _, _ in [] },
+    ClientRPC.checksTokens: .call(by: .server, reading: nil) { _, _ in ClientRPC.checksTokensByDefault },
     AllocationUsageRequest.method: .call(by: .server, reading: AllocationUsageRequest.self) { client, request in
       Binary.encode(try await client.measure(try decoded(request)))
     },

@@ -26,6 +26,8 @@ extension Client {
   public var hasFoundServer: Bool { get async { await servers?.hasFoundServer ?? false } }
   /// Whether the servers had ACLs on when they last answered.
   public var serversEnforceACLs: Bool { get async { await servers?.enforcesACLs ?? false } }
+  /// Whether they had ACLs written off; nil until a server has said.
+  public var serversHaveOpenAPI: Bool? { get async { await servers?.hasOpenAPI } }
   /// Every server address this client knows.
   public var knownServers: [String] { get async { await servers?.knownServers ?? configuration.servers } }
 

@@ -64,6 +64,8 @@ package actor ServerLink {
   package private(set) var acceptance: (id: Identifier, node: Node, at: Int64)?
   /// Whether the servers had ACLs on when they last answered.
   package private(set) var enforcesACLs: Bool = false
+  /// Whether they had ACLs written off; nil until a server has said.
+  package private(set) var hasOpenAPI: Bool?
   /// Whether the servers answer a report of image digests.
   package private(set) var agreesOnImages: Bool = false
   /// Whether they hand out turns for template changes. Until one has answered, changes are held back.
@@ -357,6 +359,7 @@ package actor ServerLink {
     }
     heartbeat = (answer.heartbeatTTL, Clock.monotonicNanoseconds)
     enforcesACLs = answer.enforcesACLs
+    hasOpenAPI = answer.hasOpenAPI
     agreesOnImages = answer.agreesOnImages
     handsOutTurns.store(answer.rollsOutTemplates, ordering: .relaxed)
     standing = (answer.status, answer.isIneligible)

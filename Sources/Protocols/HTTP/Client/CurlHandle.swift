@@ -108,7 +108,11 @@ struct CurlHandle: ~Copyable {
     silenceWatch = request.isServerAlive.map(SilenceWatch.init)
     silenceWatch?.install(in: pointer)
     if request.acceptsCompression { try set(CURLOPT_ACCEPT_ENCODING, "gzip") }
-    if let path = configuration.unixSocketPath { try set(CURLOPT_UNIX_SOCKET_PATH, path) }
+    if let name = configuration.unixSocketPath?.abstractSocketName {
+      try set(CURLOPT_ABSTRACT_UNIX_SOCKET, name)
+    } else if let path = configuration.unixSocketPath {
+      try set(CURLOPT_UNIX_SOCKET_PATH, path)
+    }
     // Empty texts keep libcurl from reading the environment itself.
     try set(CURLOPT_PROXY, configuration.proxy(for: request) ?? "")
     try set(CURLOPT_NOPROXY, "")

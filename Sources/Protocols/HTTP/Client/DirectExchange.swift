@@ -53,7 +53,7 @@ struct DirectExchange: ~Copyable {
   {
     let timeout: Duration = min(configuration.connectTimeout, request.timeout ?? configuration.connectTimeout)
     do throws(SystemError) {
-      if let path = configuration.unixSocketPath { return try SocketAddress(path: path).dial(timeout: timeout) }
+      if let path = configuration.unixSocketPath { return try SocketAddress(unixSocket: path).dial(timeout: timeout) }
       guard let address = address(of: request.url) else { throw SystemError("connect", "", .invalidArgument) }
       let socket: FileDescriptor = try address.dial(timeout: timeout)
       _ = serai_net_no_delay(socket.number)

@@ -140,7 +140,11 @@ public struct HTTPClientError: Error, Sendable, CustomStringConvertible {
 
   private static func server(_ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration) -> String {
     let way: String = configuration.proxy(for: request) == nil ? "" : " behind \(proxy(request, configuration))"
-    return configuration.unixSocketPath.map { "unix://\($0)" } ?? authority(of: request.url) + way
+    // An abstract name stands for the address in the URL, which is the one that the user knows.
+    guard let path = configuration.unixSocketPath, path.abstractSocketName == nil else {
+      return authority(of: request.url) + way
+    }
+    return "unix://\(path)"
   }
 
   private static let proxyAdvice: String = "look at http_proxy, https_proxy and no_proxy"

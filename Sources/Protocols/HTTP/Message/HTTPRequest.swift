@@ -14,6 +14,10 @@ public struct HTTPRequest: Sendable {
   public var remoteAddress: String
   /// The verified certificate of the peer; nil where the server asks for none.
   public var clientCertificate: CertificateSummary?
+  /// The other end of its connection; nil where `HTTPServerConfiguration.makePeer` made none.
+  public var peer: (any HTTPPeer)?
+  /// Who has sent it. The server leaves this to its handler.
+  public var vouch: Vouch = .nobody
 
   /// A request with everything given, as tests make it.
   public init(

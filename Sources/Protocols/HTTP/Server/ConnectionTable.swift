@@ -40,6 +40,7 @@ final class ConnectionTable: Sendable {
   private let limitPerClient: Int
   private let headerTimeout: UInt64
   private let security: ServerSecurity?
+  private let makePeer: HTTPPeerMaker?
   private static let wakeToken = UInt64.max
   private static let listenToken = UInt64.max - 1
   /// Above the ids of connections.
@@ -47,6 +48,7 @@ final class ConnectionTable: Sendable {
 
   init(_ configuration: HTTPServerConfiguration, _ security: ServerSecurity?) throws(HTTPServerError) {
     self.security = security
+    makePeer = configuration.makePeer
     state = Mutex(State(handshakes: PendingHandshakes(capacity: configuration.maxHandshakes)))
     epoll = serai_net_epoll_create()
     wake = serai_net_eventfd()
@@ -234,6 +236,7 @@ final class ConnectionTable: Sendable {
 
   private func meet(_ descriptor: Int32, _ address: inout serai_net_address, peer: String?, _ adopt: Adopt) {
     let host = peer ?? SocketAddress(address).host
+    let sender = makePeer?(descriptor, SocketAddress(address))
     let deadline = UInt64(Clock.monotonicNanoseconds) &+ headerTimeout
     let connection = state.withLock { state -> ServerConnection? in
       let count = state.perClient[host, default: 0] + 1
@@ -249,7 +252,7 @@ final class ConnectionTable: Sendable {
       state.lastID += 1
       let connection = ServerConnection(
         id: state.lastID, descriptor: descriptor, remoteAddress: host, deadline: deadline, security: security,
-        table: self)
+        table: self, peer: sender)
       // The number is free again: who had it before was dropped without having been met.
       if let stale = state.arriving[descriptor] { state.remove(stale) }
       state.connections[connection.id] = connection

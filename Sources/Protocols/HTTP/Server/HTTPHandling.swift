@@ -18,4 +18,10 @@ public struct HTTPHandling: Sendable {
   public static func inline(_ answer: @escaping Answer) -> HTTPHandling {
     HTTPHandling(runsInline: true, answer: answer)
   }
+
+  /// The same handling behind a check.
+  public func refusing(with refusal: HTTPResponse, unless admits: @escaping @Sendable () async -> Bool) -> HTTPHandling
+  {
+    HTTPHandling(runsInline: runsInline) { await admits() ? await answer() : refusal }
+  }
 }

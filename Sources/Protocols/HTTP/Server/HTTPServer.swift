@@ -45,7 +45,7 @@ public final class HTTPServer: Sendable {
   @discardableResult
   public func start() throws(HTTPServerError) -> [HTTPListenAddress] { try core.start() }
 
-  /// Also serves a new Unix socket, for as long as the result is kept.
+  /// Also serves a new Unix socket, for as long as the result is kept. A path that begins with `@` is an abstract name.
   /// - Parameter peer: the `remoteAddress` of its requests. Its connections count against `maxConnectionsPerClient`.
   public func listen(atUnixPath path: String, peer: String) throws(HTTPServerError) -> HTTPListener {
     let socket = try ListenSocket.open(.unix(path: path))

@@ -58,6 +58,8 @@ public struct HTTPServerConfiguration: Sendable {
   public var largeBodies: [String: Int] = [:]
   /// Decides on every body before it is read; without it all are held.
   public var screen: HTTPBodyScreening.Screen?
+  /// Gives the requests of a connection their `peer`.
+  public var makePeer: HTTPPeerMaker?
   /// Is told of each request whose body is too large or finds no room, which no handler sees. It must not block.
   public var onRefusedBody: (@Sendable (_ head: HTTPRequest, _ answer: HTTPResponse) -> Void)?
   /// Fields that every answer of the handler has, in the place of its own of the same name.

@@ -9,7 +9,7 @@ enum ListenSocket {
     descriptor: Int32, bound: HTTPListenAddress
   ) {
     let place: SocketAddress = try socketAddress(of: address)
-    if case .unix(let path, _) = address { try removeStaleSocket(path, place, address) }
+    if case .unix(let path, _) = address, path.abstractSocketName == nil { try removeStaleSocket(path, place, address) }
     do throws(SystemError) {
       let socket: FileDescriptor = try place.listen { number throws(SystemError) in
         // bind(2) gives the file the mode of the socket's inode, less the umask: so it never exists with a wider one.
@@ -27,7 +27,7 @@ enum ListenSocket {
   /// Undoes `open`.
   static func discard(_ socket: (descriptor: Int32, bound: HTTPListenAddress)) {
     close(socket.descriptor)
-    if case .unix(let path, _) = socket.bound { unlink(path) }
+    if case .unix(let path, _) = socket.bound, path.abstractSocketName == nil { unlink(path) }
   }
 
   private static func socketAddress(of address: HTTPListenAddress) throws(HTTPServerError) -> SocketAddress {
@@ -38,7 +38,7 @@ enum ListenSocket {
         operation: "listen on", object: address.description, errno: EINVAL,
         advice: "give a numeric IPv4 or IPv6 address, such as 127.0.0.1 or ::")
     case .unix(let path, _):
-      do { return try SocketAddress(path: path) } catch {
+      do { return try SocketAddress(unixSocket: path) } catch {
         throw HTTPServerError(
           operation: "listen on", object: address.description, errno: error.errno.rawValue,
           advice: "the path of a Unix socket has 1 to 107 bytes: choose a shorter one")

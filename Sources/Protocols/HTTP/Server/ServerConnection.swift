@@ -10,6 +10,7 @@ final class ServerConnection: Sendable {
   let id: UInt64
   /// Numeric address of the peer, "" on a Unix socket.
   let remoteAddress: String
+  let peer: (any HTTPPeer)?
   /// Owned by the library; usable only while the connection is in the table (see `ConnectionTable`).
   let descriptor: Int32
   /// When the connection is cut unless something happens first; nanoseconds on the monotonic clock, 0 for never.
@@ -27,8 +28,9 @@ final class ServerConnection: Sendable {
 
   init(
     id: UInt64, descriptor: Int32, remoteAddress: String, deadline: UInt64, security: ServerSecurity?,
-    table: ConnectionTable
+    table: ConnectionTable, peer: (any HTTPPeer)?
   ) {
+    self.peer = peer
     self.table = table
     handshake = Atomic(security == nil ? .over : .pending)
     self.id = id

@@ -85,8 +85,9 @@ final class ServerExchange {
       ? nil : headers["Content-Length"].map { Int($0, in: 0...Int.max) ?? .max } ?? 0
     guard fits(length ?? 0, target) else { return refuse(tooLarge(target)) }
     guard length != 0, let screen = server.configuration.screen else { return beginBody(.hold, target) }
-    let head = HTTPRequest(
+    var head = HTTPRequest(
       method: self.method, target: target, headers: headers, remoteAddress: connection.remoteAddress)
+    head.peer = connection.peer
     switch screen(head, length) {
     case .decided(let verdict): return beginBody(verdict, target)
     case .pending(let decide):
@@ -186,6 +187,7 @@ final class ServerExchange {
     var request: HTTPRequest = HTTPRequest(
       method: method, target: target, headers: headers, body: body, remoteAddress: connection.remoteAddress)
     if connection.security != nil { request.clientCertificate = connection.clientCertificate.withLock { $0 } }
+    request.peer = connection.peer
     task.start(request)
     (headers, body) = ([:], [])
     phase = .handling(task)

@@ -189,6 +189,7 @@ struct NodeRPC: Subsystem {
     response.servers = [configuration.advertisedRPCAddress] + links.aliveAddresses
     response.status = status
     response.enforcesACLs = configuration.acl.isEnabled
+    response.hasOpenAPI = configuration.acl.isOpen
     response.agreesOnImages = raftStatus.supportsRollouts
     response.rollsOutTemplates = response.agreesOnImages && configuration.duties.rollsOutTemplates
     let nodes: OrderedTable<Identifier, Shared<Node>> = reader.nodes

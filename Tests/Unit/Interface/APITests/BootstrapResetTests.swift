@@ -22,18 +22,18 @@ import Testing
 
   @Test func aRestoreDoesNotAllowAnotherBootstrap() async throws {
     try await withAPI { api, path in
-      try #require(try await api.ask(.put, "/v1/acl/bootstrap").status == 200)
+      try #require(try await api.ask(.put, "/v1/acl/bootstrap", vouch: .operator).status == 200)
       let index = api.server.reader.aclBootstrapIndex
       let saved = try await api.server.snapshots.saveSnapshot(passphrase: nil)
       var snapshot: [UInt8] = []
       try await saved.read { snapshot += $0 }
 
       try Files.replace(path, with: Array("\(index)\n".utf8))
-      #expect(try await api.ask(.put, "/v1/acl/bootstrap").status == 200)
+      #expect(try await api.ask(.put, "/v1/acl/bootstrap", vouch: .operator).status == 200)
 
       _ = try await api.server.snapshots.restoreSnapshot(snapshot, passphrase: nil)
       try #require(api.server.reader.aclBootstrapIndex == index)
-      #expect(try await api.ask(.put, "/v1/acl/bootstrap").text.contains("already done"))
+      #expect(try await api.ask(.put, "/v1/acl/bootstrap", vouch: .operator).text.contains("already done"))
     }
   }
 

@@ -46,7 +46,9 @@ final class TestAPI: Sendable {
     configuration.logPath = path + "/raft.db"
     configuration.snapshotsPath = path + "/snapshots"
     configuration.variableCipher = VariableCipher(seal: { text, _ in text }, open: { text, _ in text })
+    configuration.acl.isOpen = true
     configure(&configuration)
+    if configuration.acl.isEnabled { configuration.acl.isOpen = false }
     server = try await Server.open(
       configuration, logger: .silent, clock: { Timestamp(nanoseconds: Clock.realtimeNanoseconds) })
     api = API(context: APIContext(server: server, client: nil, agent: TestInformation(), logger: .silent, audit: audit))
@@ -57,11 +59,14 @@ final class TestAPI: Sendable {
     try Files.removeTree(path)
   }
 
-  func ask(_ method: HTTPMethod, _ target: String, _ body: String = "", headers: HTTPHeaders = [:]) async throws
+  func ask(
+    _ method: HTTPMethod, _ target: String, _ body: String = "", headers: HTTPHeaders = [:], vouch: Vouch = .nobody
+  ) async throws
     -> Answer
   {
-    let request = HTTPRequest(
+    var request = HTTPRequest(
       method: method, target: try HTTPTarget(parsing: target), headers: headers, body: Array(body.utf8))
+    request.vouch = vouch
     return try await Answer(api.respond(to: request))
   }
 

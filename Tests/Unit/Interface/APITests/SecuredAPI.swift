@@ -27,7 +27,7 @@ struct SecuredAPI {
 
   private init(_ test: TestAPI) async throws {
     self.test = test
-    root = try #require(try await test.ask(.put, "/v1/acl/bootstrap").json["SecretID"]?.stringValue)
+    root = try #require(try await test.ask(.put, "/v1/acl/bootstrap", vouch: .operator).json["SecretID"]?.stringValue)
     var random = SystemRandomNumberGenerator()
     var registration = NodeRegistration()
     registration.node = try JSON.decode(

@@ -32,7 +32,11 @@ let aclBootstrap = Command(
   if let template = invocation.parsed.value("t") {
     _ = try renderTemplate(template, over: try JSON.decode(JSONValue.self, from: JSON.encode(ACLToken())))
   }
-  return try printToken(try invocation.client.put("/v1/acl/bootstrap", body: body), invocation)
+
+  // No token counts here, and without one the command reaches a server of this host in a way that names the operator.
+  var settings: ConnectionSettings = invocation.settings
+  settings.token = nil
+  return try printToken(try APIClient(settings: settings).put("/v1/acl/bootstrap", body: body), invocation)
 }
 
 let aclTokenCreate = Command(
@@ -92,7 +96,10 @@ let aclTokenInfo = Command(
 let aclTokenSelf = Command(path: ["acl", "token", "self"], summary: "Show the token in use", flags: readFlags) {
   invocation in
   let bytes: [UInt8] = try invocation.client.raw("/v1/acl/token/self")
-  switch try JSON.decode(JSONValue.self, from: bytes)["AccessorID"]?.stringValue {
+  let token = try JSON.decode(JSONValue.self, from: bytes)
+  switch token["AccessorID"]?.stringValue {
+  case "acls-disabled" where token["Name"] == "Operator":
+    throw CommandFailure("No token is in use: as an operator of this server you need none")
   case "anonymous": throw CommandFailure("No token is in use: set NOMAD_TOKEN or pass -token")
   case "acls-disabled": throw CommandFailure("ACL support disabled")
   default: return try printToken(try JSON.decode(ACLToken.self, from: bytes), invocation)

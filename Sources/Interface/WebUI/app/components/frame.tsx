@@ -85,7 +85,7 @@ export function Frame({ user, children }: { user?: string; children?: Content })
           <JumpBox pages={[...entries.map(([label, path]): [string, string] => [label, `/ui/${path}`]), ["Run a job", "/ui/jobs/run"]]} />
           {switchers()}
         </div>
-        {settings.ACLEnabled && <a class="user" href="/ui/settings/tokens"><Icon name="user" /> {token.value ? user || "Your token" : "Sign in"}</a>}
+        {settings.ACLEnabled && <a class="user" href="/ui/settings/tokens"><Icon name="user" /> {token.value ? user || "Your token" : isOperator() ? "Operator" : "Sign in"}</a>}
         <button class="menu" aria-controls="sections" aria-expanded={String(isMenuOpen)} onClick={toggleMenu}><Icon name={isMenuOpen ? "close" : "menu"} />Menu</button>
       </header>
       {menu()}

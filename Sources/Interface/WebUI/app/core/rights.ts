@@ -15,6 +15,11 @@ export function rights(namespace?: string, path?: string): Live<Rights> {
   return live(withQuery("/v1/acl/token/self/rights", { namespace, path }), { tables: ["acl", "namespaces"] });
 }
 
+/** Whether the agent serves this browser without a token, because an operator of its host runs it. */
+export function isOperator(): boolean {
+  return token.value === "" && rights().data?.Management === true;
+}
+
 function lacks(what: string): string {
   return token.value === "" ? `Sign in with a token that has ${what}.` : `Your token lacks ${what}.`;
 }

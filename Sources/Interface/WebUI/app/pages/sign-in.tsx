@@ -107,7 +107,7 @@ function profile(own: Token): Content {
   ];
 }
 
-export const aclsDisabled: string = "ACLs are disabled, so whoever reaches this agent may do everything. To require tokens, set acl { enabled = true } on every agent.";
+export const aclsDisabled: string = "ACLs are disabled, so whoever reaches this agent may do everything. To require tokens, remove acl { enabled = false } from every agent.";
 
 export function signInPage(): JSX.Element {
   if (!settings.ACLEnabled) return <Page title="Sign in"><Notice tone="warning">{aclsDisabled}</Notice></Page>;
@@ -117,6 +117,7 @@ export function signInPage(): JSX.Element {
   return (
     <Page title={isSignedIn ? "Your token" : "Sign in"} actions={signOut}>
       {token.value !== "" && rights().error?.status === 403 && <Notice tone="warning">Your token has expired or was deleted. Sign in again.</Notice>}
+      {isOperator() && <Notice>You are an operator of this server, and need no token.</Notice>}
       {isSignedIn ? loaded(own, profile) : signInForm()}
     </Page>
   );

@@ -1,0 +1,121 @@
+internal import Glibc
+internal import Linux
+internal import Locks
+public import Net
+
+/// A TCP socket of this network namespace, as sock_diag(7) reports it.
+public struct TCPSocketOwner: Sendable {
+  /// The user who made the socket.
+  public let uid: UInt32
+  private let inode: UInt32
+
+  /// The socket that is bound to `local` and connected to `remote`. Nil if there is none, or the kernel cannot tell.
+  public init?(connectedFrom local: SocketAddress, to remote: SocketAddress) {
+    self.init(local: local, remote: remote, state: Diag.established)
+  }
+
+  /// The socket that takes connections to `address`.
+  public init?(listeningAt address: SocketAddress) {
+    // No connection has the same address and port at both ends, so the kernel goes on to the listeners.
+    self.init(local: address, remote: address, state: Diag.listening)
+  }
+
+  private init?(local: SocketAddress, remote: SocketAddress, state: UInt8) {
+    guard let answer = Diag.ask(local: local, remote: remote), answer[Diag.stateOffset] == state else { return nil }
+    uid = answer.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: Diag.uidOffset, as: UInt32.self) }
+    inode = answer.withUnsafeBytes { $0.loadUnaligned(fromByteOffset: Diag.inodeOffset, as: UInt32.self) }
+
+    // A socket that was closed has no inode, and shows as root's.
+    guard inode != 0 else { return nil }
+  }
+
+  /// A process of the socket's user that has it open. Nil also if we may not read that user's descriptors. Blocks.
+  public func holder() -> LocalProcess? {
+    // A script makes one connection after another, and a command is among the newest processes.
+    let last = Self.lastHolder.load(ordering: .relaxed)
+    guard let pid = isHeld(by: last) ? last : Self.processesNewestFirst().first(where: isHeld) else { return nil }
+    Self.lastHolder.store(pid, ordering: .relaxed)
+
+    // The second look shows that the process id has not gone to another process meanwhile.
+    guard let process = LocalProcess(pid: pid), process.uid == uid, isHeld(by: pid) else { return nil }
+    return process
+  }
+
+  private static let lastHolder: Atomic<Int32> = Atomic(0)
+
+  private func isHeld(by pid: Int32) -> Bool {
+    // Each call fails for a process that has ended.
+    guard (try? FileStatus.of("/proc/\(pid)"))?.uid == uid,
+      let folder = try? FileDescriptor.open("/proc/\(pid)/fd", [.readOnly, .directory]),
+      let entries = try? folder.entries()
+    else { return false }
+
+    let link = "socket:[\(inode)]"
+    for entry in entries.reversed() where (try? folder.readSymbolicLink(entry.name)) == link { return true }
+    return false
+  }
+
+  /// Process ids wrap around, so this is only the likely order.
+  private static func processesNewestFirst() -> [Int32] {
+    let entries = try? FileDescriptor.open("/proc", [.readOnly, .directory]).entries()
+    return (entries ?? []).compactMap { Int32($0.name) }.sorted(by: >)
+  }
+}
+
+/// One exact lookup. The numbers are those of linux/netlink.h, linux/sock_diag.h and linux/inet_diag.h.
+private enum Diag {
+  static let established: UInt8 = 1
+  static let listening: UInt8 = 10
+
+  // Offsets in a `nlmsghdr` that is followed by an `inet_diag_msg`.
+  static let typeOffset: Int = 4
+  static let stateOffset: Int = 17
+  static let uidOffset: Int = 80
+  static let inodeOffset: Int = 84
+  static let answerBytes: Int = 88
+
+  private static let netlinkSockDiag: Int32 = 4
+  private static let sockDiagByFamily: UInt16 = 20
+  private static let requestFlag: UInt16 = 1
+  private static let requestBytes: UInt32 = 72
+
+  /// The kernel's answer, of `answerBytes` bytes; nil for an error.
+  static func ask(local: SocketAddress, remote: SocketAddress) -> [UInt8]? {
+    let type = Int32(SOCK_DGRAM.rawValue | SOCK_CLOEXEC.rawValue | SOCK_NONBLOCK.rawValue)
+    let channel = socket(AF_NETLINK, type, netlinkSockDiag)
+    guard channel >= 0 else { return nil }
+    defer { close(channel) }
+
+    // The kernel answers within `send`. `recv` cuts off the attributes, which are not needed.
+    var answer = [UInt8](repeating: 0, count: answerBytes)
+    guard let request = request(local: local, remote: remote), send(channel, request, request.count, 0) > 0,
+      recv(channel, &answer, answerBytes, 0) == answerBytes
+    else { return nil }
+    return answer[typeOffset...].starts(with: bytes(sockDiagByFamily)) ? answer : nil
+  }
+
+  /// A `nlmsghdr` and an `inet_diag_req_v2`.
+  private static func request(local: SocketAddress, remote: SocketAddress) -> [UInt8]? {
+    let family = local.ip?.isIPv6 == true ? AF_INET6 : AF_INET
+    var source = [UInt8](repeating: 0, count: 16)
+    var destination = source
+    guard inet_pton(family, local.host, &source) == 1, inet_pton(family, remote.host, &destination) == 1 else {
+      return nil
+    }
+
+    let sequenceAndSender = bytes(UInt64(0))
+    let allStates = bytes(UInt32.max)
+    let anyInterface = bytes(UInt32(0))
+    let noCookie = bytes(UInt64.max)
+    let fields: [[UInt8]] = [
+      bytes(requestBytes), bytes(sockDiagByFamily), bytes(requestFlag), sequenceAndSender,
+      [UInt8(family), UInt8(IPPROTO_TCP), 0, 0], allStates,
+      bytes(local.port.bigEndian), bytes(remote.port.bigEndian), source, destination, anyInterface, noCookie,
+    ]
+    let request = Array(fields.joined())
+    assert(request.count == requestBytes)
+    return request
+  }
+
+  private static func bytes(_ number: some FixedWidthInteger) -> [UInt8] { withUnsafeBytes(of: number) { Array($0) } }
+}

@@ -1,0 +1,38 @@
+internal import HTTP
+internal import Linux
+internal import LocalPeers
+internal import Locks
+internal import Net
+
+extension APIClient {
+  /// Commands make a client for each request, so what was found is kept outside of it, by address.
+  private static let operatorSockets: Mutex<[String: String?]> = Mutex([:])
+
+  /// The Unix socket that stands for the agent's address, if the agent runs on this host and the command has no credential.
+  /// There the kernel tells the agent who asks.
+  func operatorSocket(for agent: HTTPAddress) -> String? {
+    guard settings.token == nil, settings.clientCertificate == nil, settings.httpAuth == nil,
+      agent.unixSocketPath == nil
+    else { return nil }
+    if let known = Self.operatorSockets.withLock({ $0[agent.base] }) { return known }
+
+    let found: String? = Self.hasTrustedSocket(agent) ? "@" + agent.operatorSocketName : nil
+    Self.operatorSockets.withLock { $0[agent.base] = .some(found) }
+    return found
+  }
+
+  /// Any process can listen on an abstract name, also on the name of an agent that runs elsewhere.
+  private static func hasTrustedSocket(_ agent: HTTPAddress) -> Bool {
+    // Usually ECONNREFUSED: the agent is on another host.
+    guard let socket = try? SocketAddress(path: agent.operatorSocketName, isAbstract: true).startDial(),
+      let listener = LocalProcess(peerOf: socket.number), !listener.isConfined
+    else { return false }
+    if listener.isRootOrOurUser { return true }
+
+    // An agent that runs as a user of its own: that user would get the request over TCP too.
+    guard let place = HostPort(URLParts(agent.base).hostAndPort, defaultPort: 80),
+      let address = SocketAddress(host: place.host, port: place.port), address.ip?.isLoopback == true
+    else { return false }
+    return TCPSocketOwner(listeningAt: address)?.uid == listener.uid
+  }
+}
