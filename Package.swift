@@ -404,6 +404,7 @@ let testTargets: [Target] = [
 
   tests("Base/AsyncTests", ["Async", "Linux", "Locks"]),
   tests("Base/NetTests", ["Linux", "Net"]),
+  tests("Base/LocalPeersTests", ["Linux", "LocalPeers", "Net"]),
   tests("Base/LogTests", ["Log", "TestKit"]),
   tests("Base/TelemetryTests", ["Telemetry"]),
   tests("Base/BaseEncodingTests", ["BaseEncoding"]),
@@ -529,8 +530,8 @@ let testTargets: [Target] = [
   tests(
     "Interface/AgentTests",
     [
-      "Agent", "ClientConfig", "Codec", "ConsulAPI", "HCL", "Linux", "Log", "Model", "Server", "TLS", "Telemetry",
-      "TestKit", "VaultAPI",
+      "Agent", "ClientConfig", "Codec", "ConsulAPI", "HCL", "HTTP", "Linux", "Log", "Model", "Server", "TLS",
+      "Telemetry", "TestKit", "VaultAPI",
     ]),
 
   tests("Project/LayoutTests", ["Linux", "TestKit"]),

@@ -31,7 +31,7 @@ import Testing
       #expect(malformed.code == 1 && malformed.errors.contains("is not an image name"), "\(malformed)")
       try await scratch.shell(
         """
-        echo '\(Registry.password)' | \(try Programs.path("serai")) image pull -address \(client.address) \
+        echo '\(Registry.password)' | \(try Programs.path("serai")) image pull -address \(server.address) -node-id worker \
           -username \(Registry.user) -password-stdin \(secret)
         """)
 

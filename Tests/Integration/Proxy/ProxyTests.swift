@@ -144,7 +144,8 @@ struct ProxyTests {
       """
     try await agent.submit("web", shellJob("web", script: "exec sleep 600", group: scaling))
     let running = try await agent.allocation(of: "web", being: "running")
-    let address = ["NOMAD_ADDR": "http://agent.localhost:\(agent.httpPort)"]
+    let token = try #require(try await agent.newManagementToken())
+    let address = ["NOMAD_ADDR": "http://agent.localhost:\(agent.httpPort)", "NOMAD_TOKEN": token]
     let session = try await proxy.serai("alloc", "exec", "-i=false", running.id, "/bin/echo", "hello", more: address)
     #expect(session.output == "hello\n", "\(session)")
     try await until("the proxy has seen both ways", orSay: { proxy.log }) {

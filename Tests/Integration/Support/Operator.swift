@@ -17,18 +17,21 @@ struct Operator: Sendable {
     return Operator(agent: agent, token: token)
   }
 
-  func run(_ arguments: [String]) async throws -> Outcome {
-    try await agent.scratch.run(
-      try Programs.path("serai"), arguments,
-      environment: environment.merging(["NOMAD_ADDR": agent.address, "NOMAD_TOKEN": token]) { $1 })
-  }
+  func run(_ arguments: [String]) async throws -> Outcome { try await run(try Programs.path("serai"), arguments) }
 
   /// Runs a script of bash in the scratch folder, with `serai` in its `PATH`.
   func shell(_ script: String) async throws -> Outcome {
     let path: String = Files.parent(of: try Programs.path("serai")) + ":/usr/bin:/bin"
-    return try await agent.scratch.run(
-      "/bin/bash", ["-e", "-o", "pipefail", "-c", script],
-      environment: environment.merging(["NOMAD_ADDR": agent.address, "NOMAD_TOKEN": token, "PATH": path]) { $1 })
+    return try await run("/bin/bash", ["-e", "-o", "pipefail", "-c", script], more: ["PATH": path])
+  }
+
+  private func run(_ program: String, _ arguments: [String], more: [String: String] = [:]) async throws -> Outcome {
+    try await agent.withTokenIfAsked { made in
+      let own = more.merging(["NOMAD_ADDR": agent.address, "NOMAD_TOKEN": made ?? token]) { $1 }
+      return try await agent.scratch.run(program, arguments, environment: environment.merging(own) { $1 })
+    } isRefusal: {
+      token.isEmpty && Agent.asksForToken($0.errors)
+    }
   }
 
   /// Checks how such a script ends, and a part of its standard error.

@@ -67,6 +67,8 @@ class Host:
 
     def add_agent(self, name, unit_options, configuration):
         base = self.folder / name
+        # The test is outside this host's namespaces, and so no operator.
+        configuration += "\nacl { enabled = false }"
         Path(f"{base}.hcl").write_text(f'name = "{name}"\ndata_dir = "{base}"\nbind_addr = "{ADDRESS}"\n{configuration}\n')
         unit = UNIT.read_text().replace("@BINDIR@/serai", self.program).replace("@CONFDIR@", f"{base}.hcl")
         unit += f"[Unit]\n{unit_options}\n[Service]\nStandardOutput=append:{base}.log\nStandardError=inherit\n"

@@ -74,7 +74,8 @@ struct AuditEvent {
         "allocation_id": .string("\(workload.allocationID)"),
       ]
     case .anonymous?: return ["accessor_id": "anonymous", "type": "anonymous"]
-    case .unchecked?, nil: return outcome.request.vouch == .operator ? ["type": "operator"] : .null
+    case .unchecked?, nil:
+      return outcome.request.vouch == .operator && outcome.request.bearer.isEmpty ? ["type": "operator"] : .null
     }
   }
 

@@ -154,7 +154,7 @@ public enum AgentFlags {
     value("cpu-total-compute", "MHz", "The node's total CPU capacity in MHz.", "Client", "CpuCompute"),
     value("http-port", "port", "The port of the HTTP API.", "Ports", "HTTP"),
     value("rpc-port", "port", "The servers' RPC port.", "Ports", "RPC"),
-    flag("acl-enabled", "Require tokens.", "ACL", "Enabled"),
+    flag("acl-enabled", "Require tokens of operators too.", "ACL", "Enabled"),
     value("acl-replication-token", "token", "The token for the authoritative region.", "ACL", "ReplicationToken"),
   ]
 

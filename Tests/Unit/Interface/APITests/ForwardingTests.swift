@@ -34,6 +34,32 @@ import Transport
     return (server, client, try await client.connect(to: "127.0.0.1:\(port)"))
   }
 
+  @Test func onlyAServerCanVouchForAnOperator() async throws {
+    try await SecuredAPI.with(hasACLBlock: false) { api in
+      let node = NodeCredential(id: api.node.id, secret: api.node.secretID)
+      let cases: [(RPCRole, Vouch, Int)] = [
+        (.server, .operator, 200), (.server, .nobody, 403), (.client, .operator, 403),
+      ]
+      for (role, vouch, status) in cases {
+        let ends = try await pair(api.test.api, callerRole: role)
+        var request = HTTPRequest(method: .get, target: try HTTPTarget(parsing: "/v1/var/payroll?namespace=prod"))
+        request.vouch = vouch
+        let answer = try await Answer(try await HTTPOverRPC.forward(request, over: ends.connection, as: node))
+        #expect(answer.status == status, "\(role), \(vouch)")
+        await ends.client.close()
+        await ends.server.close()
+      }
+
+      // The request of an agent that knows no vouch.
+      for (role, region, expected) in [
+        (RPCRole.server, "global", Vouch.operator), (.server, "west", .nobody), (.client, "global", .nobody),
+      ] {
+        let peer = RPCPeer(role: role, region: region, name: "older")
+        #expect(await ForwardingAccess.vouch(0, of: peer, api.test.api.context) == expected, "\(role), \(region)")
+      }
+    }
+  }
+
   @Test func onlyServersAndRegisteredClientsAreServed() async throws {
     let api = try await TestAPI()
     var random = SystemRandomNumberGenerator()

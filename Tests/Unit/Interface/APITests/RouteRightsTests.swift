@@ -1,3 +1,4 @@
+import ACL
 import Codec
 import HTTP
 import Model
@@ -68,8 +69,8 @@ import Testing
   }
 
   /// Advisories: CVE-2022-24685.
-  @Test func noRouteServesACallerWithoutItsRight() async throws {
-    try await SecuredAPI.with { api in
+  @Test(arguments: [true, false]) func noRouteServesACallerWithoutItsRight(hasACLBlock: Bool) async throws {
+    try await SecuredAPI.with(hasACLBlock: hasACLBlock) { api in
       let expired = try await api.manage(.put, "/v1/acl/token", #"{"Type": "management", "ExpirationTTL": 1}"#)
       let invalid = [
         "expired": try #require(try expired.json["SecretID"]?.stringValue), "node": "\(api.node.secretID)",
@@ -103,6 +104,38 @@ import Testing
           }
         }
       }
+    }
+  }
+
+  /// A local user and a stranger are alike here: nobody vouches for them. `ClosedAPITests` shows who is vouched for.
+  @Test func withoutAnACLBlockOnlyAnOperatorNeedsNoToken() async throws {
+    try await SecuredAPI.with(hasACLBlock: false) { api in
+      let calls = try calls(api, namespace: "prod")
+      let identity = try await api.identity()
+      for call in calls {
+        let what = "\(call.method) \(call.pattern)"
+        let isFiltered = Self.filteredRoutes.contains(call.pattern) && (call.method == .get || call.route.onlyReads)
+        for vouch in [Vouch.nobody, .certificate] where !isFiltered {
+          let refusal = try await Answer(try await api.open(call.method, call.target, call.body, as: "", vouch: vouch))
+          #expect(refusal.status == 403 && refusal.text.contains("serai acl token create"), "\(what): \(refusal.text)")
+        }
+
+        // A bearer decides, whoever sends it.
+        let ofTask = try await api.open(call.method, call.target, call.body, as: identity, vouch: .operator)
+        let isReading = call.method == .get || call.route.onlyReads
+        #expect(ofTask.status == .forbidden || isReading || Self.ownRoutes.contains(call.pattern), "\(what), a task")
+        if case .bytes = ofTask.body { #expect(try await !Answer(ofTask).text.contains("hunter2"), "\(what), a task") }
+      }
+
+      // Only the admission: the handlers would stop the job and purge the node.
+      for call in calls {
+        var http = HTTPRequest(method: call.method, target: try HTTPTarget(parsing: call.target))
+        http.vouch = .operator
+        var request = APIRequest(http: http, parameters: [:])
+        try await api.test.api.context.admit(&request, to: call.route.right)
+        #expect(request.caller.rights.isManagement, "\(call.method) \(call.pattern), an operator")
+      }
+      #expect(try await api.test.ask(.get, "/v1/var/payroll?namespace=prod", vouch: .operator).text.contains("hunter2"))
     }
   }
 

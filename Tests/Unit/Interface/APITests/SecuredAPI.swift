@@ -15,8 +15,15 @@ struct SecuredAPI {
   var state: StateReader { test.server.reader }
   var allocation: StoredAllocation { get throws { try #require(state.allocations.first { _ in true }?.value.value) } }
 
-  static func with(audit: AuditLog? = nil, _ body: (SecuredAPI) async throws -> Void) async throws {
-    let test = try await TestAPI(audit: audit) { ($0.acl.isEnabled, $0.acl.minimumTokenLifetime) = (true, .zero) }
+  /// - Parameter hasACLBlock: false for an agent's default.
+  static func with(audit: AuditLog? = nil, hasACLBlock: Bool = true, _ body: (SecuredAPI) async throws -> Void)
+    async throws
+  {
+    let test = try await TestAPI(audit: audit) {
+      $0.acl.isEnabled = hasACLBlock
+      $0.acl.isOpen = false
+      $0.acl.minimumTokenLifetime = .zero
+    }
     do {
       try await body(try await SecuredAPI(test))
     } catch {
@@ -53,12 +60,14 @@ struct SecuredAPI {
   }
 
   /// The answer with its body unread.
-  func open(_ method: HTTPMethod, _ target: String, _ body: String = "", as secret: String) async throws -> HTTPResponse
+  func open(_ method: HTTPMethod, _ target: String, _ body: String = "", as secret: String, vouch: Vouch = .nobody)
+    async throws -> HTTPResponse
   {
-    await test.api.respond(
-      to: HTTPRequest(
-        method: method, target: try HTTPTarget(parsing: target), headers: ["X-Nomad-Token": secret],
-        body: Array(body.utf8)))
+    var request = HTTPRequest(
+      method: method, target: try HTTPTarget(parsing: target), headers: ["X-Nomad-Token": secret],
+      body: Array(body.utf8))
+    request.vouch = vouch
+    return await test.api.respond(to: request)
   }
 
   /// A request with the management token, which must succeed.

@@ -60,7 +60,8 @@ import Testing
       let tables: [Table] = [.aclTokens, .aclRoles, .aclPolicies]
       let before = tables.map { api.state.index(of: $0) }
       for (path, body, cause) in cases {
-        let answer = try await api.ask(.put, "/v1/acl/\(path)", body, as: api.root)
+        let answer = try await api.test.ask(
+          .put, "/v1/acl/\(path)", body, headers: ["X-Nomad-Token": api.root], vouch: .operator)
         #expect(answer.status == 400 && answer.text.contains(cause), "\(body): \(answer.text)")
       }
       #expect(tables.map { api.state.index(of: $0) } == before)

@@ -3,7 +3,7 @@ import { h } from "preact";
 import { live, outage } from "../core/live";
 import { members, namespaceNames } from "../core/queries";
 import { redraw } from "../core/redraw";
-import { isLimited, rights } from "../core/rights";
+import { isLimited, isOperator, rights } from "../core/rights";
 import { onNavigation, segments, setParameters } from "../core/router";
 import { namespace, region, settings, theme, token } from "../core/session";
 import { Overlays } from "./action";

@@ -7,7 +7,7 @@ import { Field, submitting } from "../components/inputs";
 import { table } from "../components/table";
 import { call } from "../core/api";
 import { Live, live } from "../core/live";
-import { rights } from "../core/rights";
+import { isOperator, rights } from "../core/rights";
 import { navigate, parameter, setParameters } from "../core/router";
 import { settings, Stored, token } from "../core/session";
 import { Token } from "../core/types";
@@ -77,7 +77,7 @@ function signInForm(): Content {
   return (
     <div class="card narrow">
       <form onSubmit={submitting(() => attempt(signIn))}>
-        <Field label="Secret ID" kind="password" required hint={["This browser keeps it until you sign out. A new cluster gets its first token from ", <code>serai acl bootstrap</code>, "."]} value={typed} change={(value) => (typed = value)} />
+        <Field label="Secret ID" kind="password" required hint={["This browser keeps it until you sign out. To get a token, run ", <code>serai acl token create</code>, " as root on a server, or with a new acl block ", <code>serai acl bootstrap</code>, "."]} value={typed} change={(value) => (typed = value)} />
         <div class="tools"><button type="submit" class="primary">Sign in</button>{methods.map(methodButton)}</div>
       </form>
     </div>
@@ -117,7 +117,7 @@ export function signInPage(): JSX.Element {
   return (
     <Page title={isSignedIn ? "Your token" : "Sign in"} actions={signOut}>
       {token.value !== "" && rights().error?.status === 403 && <Notice tone="warning">Your token has expired or was deleted. Sign in again.</Notice>}
-      {isOperator() && <Notice>You are an operator of this server, and need no token.</Notice>}
+      {isOperator() && <Notice tone="good">You are an operator of this server, and need no token.</Notice>}
       {isSignedIn ? loaded(own, profile) : signInForm()}
     </Page>
   );

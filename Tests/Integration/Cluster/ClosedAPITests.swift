@@ -1,0 +1,109 @@
+import Codec
+import HTTP
+import Linux
+import Testing
+
+/// Whom an agent without an `acl` block takes for an operator, with real processes. `RouteRightsTests` has what each may do.
+@Suite(.timeLimit(.minutes(30)), .enabled(if: isRoot && Files.exists("/usr/bin/curl"), "needs root and curl"))
+struct ClosedAPITests {
+  private static let password: String = "hunter2"
+  private static let asUser: String = "setpriv --reuid=4242 --regid=4242 --clear-groups"
+
+  /// An agent with the variable `db`.
+  private func start(_ scratch: Scratch, _ role: Agent.Role, settings: String = "") async throws -> Agent {
+    let agent = try Agent(scratch, role, settings: settings)
+    try await agent.start()
+    try await scratch.shell("install \(try Programs.path("serai")) serai")
+    try await scratch.shell("./serai var put -address \(agent.address) db password=\(Self.password)")
+    return agent
+  }
+
+  /// What a script prints, on both streams.
+  private func printed(_ script: String, _ agent: Agent) async throws -> String {
+    let outcome = try await agent.scratch.run("/bin/sh", ["-c", script], environment: ["NOMAD_ADDR": agent.address])
+    return outcome.output + outcome.errors
+  }
+
+  @Test func rootNeedsNoTokenAndOtherUsersDo() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await start(scratch, .server)
+      let curl = "curl -s \(agent.address)/v1/var/db"
+      let command = "./serai var get db"
+      let token = try #require(try await agent.newManagementToken())
+
+      for script in [curl, command, "NOMAD_TOKEN=\(token) \(Self.asUser) \(command)"] {
+        #expect(try await printed(script, agent).contains(Self.password), "\(script)")
+      }
+      let refused = [
+        "\(Self.asUser) \(curl)", "\(Self.asUser) \(command)", "unshare --pid --fork \(curl)",
+        "unshare --pid --fork --mount-proc \(command)", "\(curl) -H 'Host: serai.example.com'",
+        "\(curl) -H 'X-Forwarded-For: 10.0.0.9'", "\(curl) -H 'Origin: http://example.com'",
+        "NOMAD_TOKEN=anything \(command)",
+      ]
+      for script in refused { #expect(Agent.asksForToken(try await printed(script, agent)), "\(script)") }
+    }
+  }
+
+  @Test func noTaskIsAnOperator() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await start(scratch, .both, settings: "plugin \"raw_exec\" {\n config { enabled = true }\n}")
+      let url = "\(agent.address)/v1/var/db"
+      let jobs = [
+        "isolated": shellJob("isolated", type: "batch", script: "curl -s \(url)"),
+        "raw": shellJob("raw", type: "batch", script: "curl -s \(url)", driver: "raw_exec"),
+        "command": shellJob(
+          "command", type: "batch", script: "\(scratch.folder)/serai var get -address \(agent.address) db 2>&1; true",
+          driver: "raw_exec", memory: 256),
+        "container": try await BusyboxImage(scratch).job("container", "busybox wget -O - \(url) 2>&1; true"),
+      ]
+      for (name, text) in jobs { try await agent.submit(name, text) }
+      for name in jobs.keys {
+        let log = try await agent.log(try await agent.allocation(of: name, being: "complete"), name)
+        #expect(Agent.asksForToken(log) || log.contains("403 Forbidden"), "\(name): \(log)")
+      }
+
+      // The agent downloads as root, from wherever a job says.
+      try await agent.submit("fetch", shellJob("fetch", script: "true", task: "artifact { source = \"\(url)\" }"))
+      _ = try await agent.allocation(of: "fetch", "the download is refused") {
+        $0.task.messages("Failed Artifact Download").contains { $0.contains("403") }
+      }
+    }
+  }
+
+  @Test func rootOnAClientRunsOnlyThatClient() async throws {
+    try await Scratch.with { scratch in
+      let server = try await start(scratch, .server)
+      let client = try Agent(scratch, .clientOf([server]), label: "client")
+      try await client.start()
+      try await server.submit("hello", shellJob("hello", type: "batch", script: "echo hello"))
+      let allocation = try await server.allocation(of: "hello", being: "complete")
+
+      let logs = "curl -s \"$NOMAD_ADDR/v1/client/fs/logs/\(allocation.id)?task=hello&type=stdout&plain=true\""
+      for agent in [server, client] {
+        #expect(try await printed(logs, agent) == "hello\n", "\(agent.label)")
+        #expect(Agent.asksForToken(try await printed("\(Self.asUser) \(logs)", agent)), "\(agent.label)")
+      }
+      #expect(Agent.asksForToken(try await printed("./serai var get db", client)))
+      #expect(try await client.succeeds("var", "get", "db").contains(Self.password), "with a token")
+    }
+  }
+
+  @Test func onlyAnOperatorBootstraps() async throws {
+    try await Scratch.with { scratch in
+      let agent = try Agent(scratch, .server, settings: "acl { enabled = true }")
+      try await agent.start()
+      let bootstrap = "curl -s -X POST \(agent.address)/v1/acl/bootstrap"
+      #expect(try await printed("\(Self.asUser) \(bootstrap)", agent).contains("only an operator may bootstrap"))
+      #expect(try await agent.request(.get, "/v1/nodes").status == .forbidden, "an operator needs a token too")
+      #expect(try await printed(bootstrap, agent).contains("SecretID"))
+    }
+  }
+
+  @Test func anOpenAPICanBeAskedFor() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await start(scratch, .server, settings: "acl { enabled = false }")
+      #expect(try await printed("\(Self.asUser) ./serai var get db", agent).contains(Self.password))
+      #expect(agent.logText.contains("SECURITY: ACLs ARE OFF"))
+    }
+  }
+}
