@@ -1,5 +1,5 @@
-# A cluster of one machine. It has neither TLS nor ACLs, so it listens on loopback only, and every local user can run jobs.
-# `serai setup cluster` writes a replacement with both, for this machine or for several.
+# A cluster of one machine. It has no TLS, so it listens on loopback only. Root and the group serai need no token.
+# `serai setup cluster` writes a replacement with TLS and ACLs, for this machine or for several.
 data_dir  = "@DATADIR@"
 bind_addr = "127.0.0.1"
 

@@ -107,7 +107,7 @@ enum Reference: String, CaseIterable {
       `node_id` or `server_id` names. `:name` is one path segment, `:name*` one or more.
       """,
       table(
-        ["path", "methods", "answered by", "needs with ACLs on", "`?filter=`"],
+        ["path", "methods", "answered by", "needs", "`?filter=`"],
         rows.sorted { $0.lexicographicallyPrecedes($1) }),
     ]
   }
