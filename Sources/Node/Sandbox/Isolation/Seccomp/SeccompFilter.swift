@@ -11,13 +11,6 @@ public struct SeccompFilter: Sendable {
   /// child's memory with execve(2).
   static let entryKey = UInt64.random(in: 1...UInt64.max)
 
-  init(programs: [[UInt8]]) { self.programs = programs }
-
-  /// The same answers by one short program where that can be had.
-  init(compacting programs: [[UInt8]]) {
-    self.programs = FilterCompaction.compact(programs).map { [$0] } ?? programs
-  }
-
   /// The standard filter. What is on no list (unknown here, or newer than the lists) is ENOSYS, so that programs fall
   /// back; what is known and refused is EPERM; calls of a foreign ABI (ia32, x32, 32-bit Arm) kill the process.
   ///
@@ -35,7 +28,7 @@ public struct SeccompFilter: Sendable {
   }
 
   private static func filter(allowsForeignABI: Bool, _ more: ContainerCalls) throws(SandboxError) -> SeccompFilter {
-    SeccompFilter(compacting: allowsForeignABI ? try mixedPrograms(more) : try ownPrograms(more))
+    SeccompFilter(programs: allowsForeignABI ? try mixedPrograms(more) : try ownPrograms(more))
   }
 
   /// Programs that judge one ABI each and let the other pass, and one that kills for every ABI that none of them judges.
@@ -194,27 +187,5 @@ enum ForeignCalls {
       .load(argument(2)), .next(ifEqual: 0), .answer(allow), .answer(refuse),
     ]
     return program.flatMap(\.bytes)
-  }
-}
-
-extension FilterInstruction {
-  static func load(_ offset: UInt32) -> FilterInstruction {
-    FilterInstruction(code: Code.load, value: offset)
-  }
-  static func answer(_ value: UInt32) -> FilterInstruction {
-    FilterInstruction(code: Code.answer, value: value)
-  }
-  /// Skips the next instruction unless equal, or unless above or equal.
-  static func next(ifEqual value: UInt32) -> FilterInstruction {
-    FilterInstruction(code: Code.jumpIfEqual, ifFalse: 1, value: value)
-  }
-  static func next(ifAtLeast value: UInt32) -> FilterInstruction {
-    FilterInstruction(code: Code.jumpIfAtLeast, ifFalse: 1, value: value)
-  }
-  static func skip(_ count: UInt8, ifEqual value: UInt32) -> FilterInstruction {
-    FilterInstruction(code: Code.jumpIfEqual, ifTrue: count, value: value)
-  }
-  static func skip(_ count: UInt8, ifNotEqual value: UInt32) -> FilterInstruction {
-    FilterInstruction(code: Code.jumpIfEqual, ifFalse: count, value: value)
   }
 }

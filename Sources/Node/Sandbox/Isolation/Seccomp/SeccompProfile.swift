@@ -81,7 +81,7 @@ public struct SeccompProfile: Sendable {
         try filter.add(rule.action, number: number, rule.conditions)
       }
     }
-    return SeccompFilter(compacting: [try filter.compiled()])
+    return SeccompFilter(programs: [try filter.compiled()])
   }
 
   private static func action(_ value: JSONValue?, errno: JSONValue?, field: String) throws(SandboxError)

@@ -39,57 +39,25 @@ struct FilterMachine {
   }
 }
 
-@Suite struct FilterCompactionTests {
-  /// What the lists' conditions look at, their neighbours, and what differs in the upper half alone.
-  private static let values: [UInt64] = [
-    0, 1, 2, 3, 8, 9, 10, 11, 15, 16, 17, 0x5411, 0x5412, 0x541c, 0x5423, 0x5424, 0x20000, 0x20008, 0x2000_0000,
-    0x0002_0000, 0x0200_0000, 0x7e02_0000, 0x0100_0011, 0x8000_0000, 0xffff_ffff, 0x1_0000_0000, 0x1_0000_0002,
-    0x1_0000_5412, 0xffff_ffff_ffff_ffff,
-  ]
+@Suite struct ForeignABIFilterTests {
+  #if arch(x86_64)
+    @Test func allowing32BitProgramsGivesOthersNothingMore() throws {
+      let strict = FilterMachine(programs: try SeccompFilter.standard().programs)
+      let mixed = FilterMachine(programs: try SeccompFilter.standard(allowsForeignABI: true).programs)
+      let x32Numbers: [UInt32] = [0x4000_0000, 0x4000_0010, 0x4000_0208]
+      // Harmless, AF_NETLINK, TIOCSTI and CLONE_NEWUSER.
+      let values: [UInt64] = [0, 16, 0x5412, 0x1000_0000]
 
-  private func compare(
-    _ programs: [[UInt8]], _ compact: [[UInt8]], architectures: [UInt32] = [0xc000_003e, 0x4000_0003, 0xc000_00b7, 0],
-    thirds: [UInt64] = [0, 1, 0x1_0000_0000]
-  ) {
-    let (long, short) = (FilterMachine(programs: programs), FilterMachine(programs: compact))
-    let numbers =
-      Array(0...700 as ClosedRange<UInt32>) + [
-        0x3fff_ffff, 0x4000_0000, 0x4000_0010, 0x4000_0208, 0x8000_0000, 0xffff_ffff,
-      ]
-    for architecture in architectures {
-      for number in numbers {
-        // The third argument is that of socket(2) which counts; the others take turns.
-        for (index, value) in Self.values.enumerated() {
-          for third in thirds {
-            let next = Self.values[(index + 1) % Self.values.count]
-            for arguments in [[value, next, third, 0, 0, 0], [next, value, third, 0, 0, 0]] {
-              let expected = long.answer(number: number, architecture: architecture, arguments: arguments)
-              let answer = short.answer(number: number, architecture: architecture, arguments: arguments)
-              if expected != answer {
-                Issue.record("\(number) \(architecture) \(arguments): \(answer) instead of \(expected)")
-                return
-              }
+      for architecture in [Processor.amd64.own, 0] {
+        for number in Array(0...500) + x32Numbers {
+          for value in values {
+            let answers: [UInt32] = [strict, mixed].map {
+              $0.answer(number: number, architecture: architecture, arguments: [value, value, value, 0, 0, 0])
             }
+            try #require(answers[0] == answers[1], "call \(number) of \(architecture) with \(value)")
           }
         }
       }
-    }
-  }
-
-  @Test func theShortProgramOfTheStandardFilterAnswersAsTheLongOnesDo() throws {
-    let programs = try SeccompFilter.ownPrograms()
-    let compact = try SeccompFilter.standard().programs
-    #expect(compact.count == 1)
-    #expect(compact[0].count * 2 < programs.joined().count, "\(compact[0].count) of \(programs.joined().count)")
-    compare(programs, compact)
-  }
-
-  #if arch(x86_64)
-    @Test func theFilterFor32BitProgramsIsShortTooAndGivesOthersNothingMore() throws {
-      let compact: [[UInt8]] = try SeccompFilter.standard(allowsForeignABI: true).programs
-      #expect(compact.count == 1)
-      compare(try SeccompFilter.mixedPrograms(), compact, architectures: [0x4000_0003], thirds: [0])
-      compare(try SeccompFilter.standard().programs, compact, architectures: [0xc000_003e, 0], thirds: [1])
     }
 
     @Test func theHostsProcessesAreGuardedFrom32BitCallsToo() throws {
@@ -123,12 +91,5 @@ struct FilterMachine {
     #expect([answer(120, 0x1000_0000), answer(281, 2), answer(281, 38)] == [0x5_0026, allow, 0x5_0061])
     #expect(answer(21, architecture: Processor.arm64.own) == allow)
     #expect(answer(3, architecture: Processor.amd64.foreign) == 0x8000_0000)
-  }
-
-  @Test func whatIsNotUnderstoodStaysAsItIs() {
-    #expect(FilterCompaction.compact([[0x20, 0, 0]]) == nil)
-    #expect(FilterCompaction.compact([]) == nil)
-    // Ends without an answer.
-    #expect(FilterCompaction.compact([[0x20, 0, 0, 0, 0, 0, 0, 0]]) == nil)
   }
 }
