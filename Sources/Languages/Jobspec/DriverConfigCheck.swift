@@ -1,3 +1,4 @@
+internal import Codec
 internal import HCL
 internal import Model
 

@@ -1,3 +1,4 @@
+internal import Codec
 public import HCL
 
 /// Where values of a jobspec's variables come from.

@@ -1,3 +1,5 @@
+internal import Codec
+
 /// Attributes and elements of values: what `.name` and `[key]` mean.
 public enum Access {
   /// Why there is no such attribute or element.

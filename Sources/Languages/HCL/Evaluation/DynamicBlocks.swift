@@ -1,3 +1,5 @@
+internal import Codec
+
 // `dynamic` blocks: a block that stands for one block for each element of a collection.
 
 extension Body {

@@ -1,3 +1,5 @@
+internal import Codec
+
 /// The result of an evaluation. Where there are errors, the value is unknown in the places concerned.
 public struct Evaluated: Sendable {
   /// The value; unknown where evaluation failed.

@@ -1,3 +1,5 @@
+internal import Codec
+
 // Function calls: arguments, their conversion, and the functions that take expressions rather than values.
 
 extension Evaluator {

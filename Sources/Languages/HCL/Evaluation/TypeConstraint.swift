@@ -1,3 +1,5 @@
+internal import Codec
+
 /// Type constraints as `variable` blocks have them: `list(object({ name = string, port = optional(number) }))`.
 public enum TypeConstraint {
   /// The type that an expression describes. Nil result when it describes none.

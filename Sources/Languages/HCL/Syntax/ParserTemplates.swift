@@ -1,3 +1,5 @@
+internal import Codec
+
 // Quoted strings, heredocs, and text that is all template:
 //
 //   template = { literal | "${" expression "}"
