@@ -1,5 +1,5 @@
-// What Net and the event loops need beside the module Linux, whose event queue allocates at each wait and which knows no TCP:
-// epoll, eventfd and accept4 are hidden from Swift's Glibc module, sockaddr casts need a union. Every function returns its result or -errno; none keeps state.
+// What Net and the event loops need beside the module Linux, which knows no TCP: accept4 is hidden from Swift's Glibc module,
+// and sockaddr casts need a union. Every function returns its result or -errno; none keeps state.
 #pragma once
 #include <arpa/inet.h>
 #include <errno.h>
@@ -10,8 +10,6 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/epoll.h>
-#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/un.h>
 #include <unistd.h>
@@ -19,60 +17,6 @@
 // Declared by glibc only under _GNU_SOURCE, which Swift's importer does not set.
 extern int accept4(int, struct sockaddr *, socklen_t *, int);
 extern int pthread_setname_np(pthread_t, const char *);
-
-static const uint32_t SERAI_NET_EPOLLIN = EPOLLIN;
-static const uint32_t SERAI_NET_EPOLLOUT = EPOLLOUT;
-static const uint32_t SERAI_NET_EPOLLHUP = EPOLLHUP;
-static const uint32_t SERAI_NET_EPOLLERR = EPOLLERR;
-static const uint32_t SERAI_NET_EPOLLRDHUP = EPOLLRDHUP;
-static const uint32_t SERAI_NET_EPOLLET = 1u << 31;
-
-
-/// What epoll_wait(2) reports, without the packed union that Swift cannot read.
-struct serai_net_ready {
-  uint64_t token;
-  uint32_t events;
-};
-
-static inline int serai_net_epoll_create(void) {
-  int fd = epoll_create1(EPOLL_CLOEXEC);
-  return fd < 0 ? -errno : fd;
-}
-
-/// operation: EPOLL_CTL_ADD (1), EPOLL_CTL_DEL (2) or EPOLL_CTL_MOD (3).
-static inline int serai_net_epoll_control(int epoll, int operation, int fd, uint32_t events, uint64_t token) {
-  struct epoll_event event = {.events = events};
-  event.data.u64 = token;
-  return epoll_ctl(epoll, operation, fd, &event) < 0 ? -errno : 0;
-}
-
-/// Waits for at most 64 events; timeout in milliseconds, -1 for ever. EINTR reads as no event.
-static inline int serai_net_epoll_wait(int epoll, struct serai_net_ready *_Nonnull ready, int capacity, int timeout) {
-  struct epoll_event events[64];
-  int count = epoll_wait(epoll, events, capacity < 64 ? capacity : 64, timeout);
-  if (count < 0) return errno == EINTR ? 0 : -errno;
-  for (int i = 0; i < count; i++) {
-    ready[i].token = events[i].data.u64;
-    ready[i].events = events[i].events;
-  }
-  return count;
-}
-
-static inline int serai_net_eventfd(void) {
-  int fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-  return fd < 0 ? -errno : fd;
-}
-
-/// Adds one to an eventfd; a full counter is as good as a wake-up.
-static inline void serai_net_eventfd_signal(int fd) {
-  uint64_t one = 1;
-  while (write(fd, &one, sizeof one) < 0 && errno == EINTR) {}
-}
-
-static inline void serai_net_eventfd_clear(int fd) {
-  uint64_t count;
-  while (read(fd, &count, sizeof count) < 0 && errno == EINTR) {}
-}
 
 /// Room for an address of any family that the project uses.
 struct serai_net_address {

@@ -9,14 +9,6 @@ struct serai_event {
   uint32_t events;
   uint64_t token;
 };
-enum {
-  SERAI_EPOLLIN = 0x1,
-  SERAI_EPOLLOUT = 0x4,
-  SERAI_EPOLLERR = 0x8,
-  SERAI_EPOLLHUP = 0x10,
-  SERAI_EPOLLRDHUP = 0x2000,
-};
-static const uint32_t SERAI_EPOLLONESHOT = 1u << 30;
 
 int serai_epoll(void);
 /// epoll_ctl(2): EPOLL_CTL_ADD, _MOD and _DEL.

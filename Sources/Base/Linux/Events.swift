@@ -21,7 +21,9 @@ public struct EventQueue: ~Copyable, Sendable {
     /// EPOLLRDHUP.
     public static let peerClosed = Interest(rawValue: 0x2000)
     /// EPOLLONESHOT: reported once, then silent until `modify`.
-    public static let oneShot = Interest(rawValue: SERAI_EPOLLONESHOT)
+    public static let oneShot = Interest(rawValue: 1 << 30)
+    /// EPOLLET: each change is reported once, so a descriptor must be read until it is empty.
+    public static let edgeTriggered = Interest(rawValue: 1 << 31)
   }
 
   /// One event.
@@ -31,6 +33,9 @@ public struct EventQueue: ~Copyable, Sendable {
     /// What happened.
     public var events: Interest
   }
+
+  /// The most events that one `wait` returns.
+  public static let eventsPerWait: Int = 64
 
   /// The descriptor, for nesting.
   public let descriptor: FileDescriptor
@@ -55,14 +60,18 @@ public struct EventQueue: ~Copyable, Sendable {
     try check(serai_epoll_remove(descriptor.number, fd), "epoll_ctl remove", "fd \(fd)")
   }
 
-  /// epoll_wait(2): up to 64 events; none after `timeoutMilliseconds` (nil waits for ever) or when interrupted.
+  /// epoll_wait(2): no events after `timeoutMilliseconds` (nil waits for ever) or when interrupted.
+  /// - Throws: only if the queue's descriptor was closed behind its back.
   public borrowing func wait(timeoutMilliseconds: Int32?) throws(SystemError) -> [Event] {
-    var raw = [serai_event](repeating: serai_event(), count: 64)
-    let count = raw.withUnsafeMutableBufferPointer { buffer in
-      buffer.baseAddress.map { serai_epoll_wait(descriptor.number, $0, 64, timeoutMilliseconds ?? -1) } ?? 0
+    let epoll: Int32 = descriptor.number
+    var count: Int32 = 0
+    let events: [Event] = withUnsafeTemporaryAllocation(of: serai_event.self, capacity: Self.eventsPerWait) { raw in
+      guard let first = raw.baseAddress else { return [] }
+      count = serai_epoll_wait(epoll, first, Int32(Self.eventsPerWait), timeoutMilliseconds ?? -1)
+      return raw.prefix(Int(max(count, 0))).map { Event(token: $0.token, events: Interest(rawValue: $0.events)) }
     }
     try check(count, "epoll_wait")
-    return raw[..<Int(count)].map { Event(token: $0.token, events: Interest(rawValue: $0.events)) }
+    return events
   }
 }
 

@@ -37,8 +37,7 @@ package final class PortRelay {
   private static let maximumFlows: Int = 4096
   /// Nanoseconds after which a silent UDP peer is forgotten.
   private static let datagramLifetime: Int64 = 90_000_000_000
-  /// With EPOLLET.
-  private static let changes: EventQueue.Interest = [.readable, .writable, EventQueue.Interest(rawValue: 1 << 31)]
+  private static let changes: EventQueue.Interest = [.readable, .writable, .edgeTriggered]
 
   /// One end of a TCP connection.
   private struct End {

@@ -33,8 +33,8 @@ final class ConnectionTable: Sendable {
   private let lastAdded = Atomic<UInt64>(0)
   /// Turned away and told why: closed at the next sweep, when the words have arrived. The watch thread's own.
   private let farewells = Mutex<[Int32]>([])
-  private let epoll: Int32
-  private let wake: Int32
+  private let queue: EventQueue
+  private let wake: WakeUp
   private let thread = Mutex<JoinableThread?>(nil)
   private let maxConnections: Int
   private let limitPerClient: Int
@@ -48,33 +48,23 @@ final class ConnectionTable: Sendable {
   init(_ configuration: HTTPServerConfiguration, _ security: ServerSecurity?) throws(HTTPServerError) {
     self.security = security
     state = Mutex(State(handshakes: PendingHandshakes(capacity: configuration.maxHandshakes)))
-    epoll = serai_net_epoll_create()
-    wake = serai_net_eventfd()
     maxConnections = max(1, configuration.maxConnections)
     limitPerClient = configuration.maxConnectionsPerClient
     headerTimeout = configuration.headerTimeout.nanoseconds
-    guard epoll >= 0, wake >= 0, serai_net_epoll_control(epoll, 1, wake, SERAI_NET_EPOLLIN, Self.wakeToken) == 0 else {
+    do throws(SystemError) {
+      queue = try EventQueue()
+      wake = try WakeUp()
+      try queue.add(wake.descriptor.number, .readable, token: Self.wakeToken)
+    } catch {
       throw HTTPServerError(
-        operation: "epoll_create for", object: "the HTTP server", errno: -min(epoll, wake),
+        operation: "\(error.operation) for", object: "the HTTP server", errno: error.errno.rawValue,
         advice: "no descriptors left? raise the limit on open files (ulimit -n)")
     }
   }
 
-  deinit {
-    close(epoll)
-    close(wake)
-  }
-
   /// Begins to accept. The listeners are the table's from here on, unless this throws.
   func start(listeners sockets: [Int32], adopt: @escaping Adopt) throws(HTTPServerError) {
-    for socket in sockets {
-      // Edge-triggered: an accept that failed for want of descriptors is repeated by time, not in a loop.
-      let result = serai_net_epoll_control(epoll, 1, socket, SERAI_NET_EPOLLIN | SERAI_NET_EPOLLET, Self.listenToken)
-      guard result == 0 else {
-        throw HTTPServerError(
-          operation: "epoll_ctl for", object: "a listening socket", errno: -result, advice: "is there memory left?")
-      }
-    }
+    for socket in sockets { try watch(listener: socket, token: Self.listenToken) }
     listeners.withLock { $0 = sockets }
     do throws(SystemError) {
       let started = try JoinableThread(named: "http-watch", stackBytes: 0) { self.run(adopt) }
@@ -90,16 +80,22 @@ final class ConnectionTable: Sendable {
   /// - Parameter peer: stands for the address of its clients, also in the limit per client.
   func addListener(_ descriptor: Int32, peer: String) throws(HTTPServerError) -> HTTPListener {
     let token = Self.addedTokens + lastAdded.wrappingAdd(1, ordering: .relaxed).newValue
-    let result = added.withLock { added in
-      let result = serai_net_epoll_control(epoll, 1, descriptor, SERAI_NET_EPOLLIN | SERAI_NET_EPOLLET, token)
-      if result == 0 { added[token] = (descriptor, peer) }
-      return result
-    }
-    guard result == 0 else {
-      throw HTTPServerError(
-        operation: "epoll_ctl for", object: "a listening socket", errno: -result, advice: "is there memory left?")
+    try added.withLock { added throws(HTTPServerError) in
+      try watch(listener: descriptor, token: token)
+      added[token] = (descriptor, peer)
     }
     return HTTPListener(self, token: token)
+  }
+
+  private func watch(listener: Int32, token: UInt64) throws(HTTPServerError) {
+    do throws(SystemError) {
+      // Edge-triggered: an accept that failed for want of descriptors is repeated by time, not in a loop.
+      try queue.add(listener, [.readable, .edgeTriggered], token: token)
+    } catch {
+      throw HTTPServerError(
+        operation: "epoll_ctl for", object: "a listening socket", errno: error.errno.rawValue,
+        advice: "is there memory left?")
+    }
   }
 
   func removeListener(_ token: UInt64) {
@@ -119,7 +115,7 @@ final class ConnectionTable: Sendable {
   func stop() {
     closeListeners()
     state.withLock { $0.stopping = true }
-    serai_net_eventfd_signal(wake)
+    wake.signal()
     thread.withLock { $0.take() }?.join()
     closeFarewells()
   }
@@ -131,7 +127,7 @@ final class ConnectionTable: Sendable {
     if connection.handshake.load(ordering: .relaxed) == .evicted { shutdown(descriptor, Int32(SHUT_RDWR)) }
     // Edge-triggered, and only for the peer's end of stream: bytes that arrive don't wake the thread. If the kernel
     // refuses (no memory), the connection is served without early cancellation.
-    _ = serai_net_epoll_control(epoll, 1, descriptor, SERAI_NET_EPOLLRDHUP | SERAI_NET_EPOLLET, connection.id)
+    try? queue.add(descriptor, [.peerClosed, .edgeTriggered], token: connection.id)
     return connection
   }
 
@@ -141,7 +137,7 @@ final class ConnectionTable: Sendable {
       state.remove(connection)
       return state.acceptLater
     }
-    if acceptNow { serai_net_eventfd_signal(wake) }
+    if acceptNow { wake.signal() }
   }
 
   /// TLS has read bytes of a connection that has not sent a request line yet.
@@ -168,20 +164,19 @@ final class ConnectionTable: Sendable {
   /// - Parameter adopt: handed down and not kept in a `Mutex`, where a closure is wrapped once more at each access: the stack
   ///   would grow with every connection there ever was.
   private func run(_ adopt: Adopt) {
-    var ready = [serai_net_ready](repeating: serai_net_ready(), count: 64)
     var lastSweep = UInt64(Clock.monotonicNanoseconds)
     acceptWaiting(adopt)
     while true {
       let idle = state.withLock { $0.connections.isEmpty && !$0.acceptLater } && farewells.withLock { $0.isEmpty }
-      // Without connections there are no deadlines; the first one wakes the thread.
-      let count = serai_net_epoll_wait(epoll, &ready, 64, idle ? -1 : 1000)
+      // Without connections there are no deadlines; the first one wakes the thread. Waiting fails only for a closed queue.
+      let ready: [EventQueue.Event] = (try? queue.wait(timeoutMilliseconds: idle ? nil : 1000)) ?? []
       var accepting = state.withLock { $0.acceptLater }
-      for index in 0..<max(0, Int(count)) {
-        switch ready[index].token {
-        case Self.wakeToken: serai_net_eventfd_clear(wake)
+      for event in ready {
+        switch event.token {
+        case Self.wakeToken: wake.drain()
         case Self.listenToken: accepting = true
-        case Self.addedTokens...: accept(from: [ready[index].token], adopt)
-        default: state.withLock { $0.connections[ready[index].token] }?.peerLeft()
+        case Self.addedTokens...: accept(from: [event.token], adopt)
+        default: state.withLock { $0.connections[event.token] }?.peerLeft()
         }
       }
       if state.withLock({ $0.stopping }) { return }

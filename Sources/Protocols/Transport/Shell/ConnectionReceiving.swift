@@ -1,6 +1,6 @@
 internal import CNet
 internal import Glibc
-internal import Linux
+package import Linux
 internal import Locks
 internal import Net
 
@@ -28,13 +28,13 @@ extension RPCConnection: Pollable {
     state.withLock { $0.security.mayTalk ? nil : $0.security.isEncrypted ? .begun : .fresh }
   }
 
-  package func ready(_ events: UInt32, _ buffer: inout [UInt8]) -> Bool {
+  package func ready(_ events: EventQueue.Interest, _ buffer: inout [UInt8]) -> Bool {
     guard let socket = state.withLock({ $0.socket }) else { return false }
-    if events & (SERAI_NET_EPOLLOUT | SERAI_NET_EPOLLERR | SERAI_NET_EPOLLHUP) != 0, !becameWritable(socket) {
+    if !events.isDisjoint(with: [.writable, .error, .hangUp]), !becameWritable(socket) {
       return false
     }
     // Nobody is left to finish this handshake.
-    if events & SERAI_NET_EPOLLRDHUP != 0, handshakeStage == .fresh {
+    if events.contains(.peerClosed), handshakeStage == .fresh {
       lost(RPCError(.unavailable, "\(remoteAddress) closed the connection"))
       return false
     }
@@ -57,7 +57,7 @@ extension RPCConnection: Pollable {
       received(buffer.span.extracting(0..<count))
       // Less than asked for: the socket is empty, and what comes later is another event. The end may have come with an earlier
       // one, though, where this goes on with what that one left.
-      if count < buffer.count, events != 0, events & (SERAI_NET_EPOLLRDHUP | SERAI_NET_EPOLLHUP) == 0 { return false }
+      if count < buffer.count, !events.isEmpty, events.isDisjoint(with: [.peerClosed, .hangUp]) { return false }
     }
     return true
   }

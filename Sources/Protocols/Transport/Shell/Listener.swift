@@ -1,6 +1,6 @@
 internal import CNet
 internal import Glibc
-internal import Linux
+package import Linux
 internal import Locks
 package import Net
 
@@ -30,7 +30,7 @@ package final class Listener: Pollable {
     if let socket, let token { reactor.remove(token, socket.descriptor) }
   }
 
-  package func ready(_ events: UInt32, _ buffer: inout [UInt8]) -> Bool {
+  package func ready(_ events: EventQueue.Interest, _ buffer: inout [UInt8]) -> Bool {
     guard let socket = state.withLock({ $0.socket }) else { return false }
     for _ in 0..<64 {
       var peer = serai_net_address()

@@ -1,12 +1,12 @@
-internal import CNet
 internal import Glibc
-internal import Linux
+package import Linux
 internal import Locks
 
 /// Something with a descriptor that the reactor watches.
 package protocol Pollable: AnyObject, Sendable {
   /// Handles readiness, on the reactor's thread. Must not block. True if there is more to do at once.
-  func ready(_ events: UInt32, _ buffer: inout [UInt8]) -> Bool
+  /// - Parameter events: empty when it is called again because there was more to do.
+  func ready(_ events: EventQueue.Interest, _ buffer: inout [UInt8]) -> Bool
   /// When `timer` is to be called; always the same object.
   var alarm: Alarm { get }
   func timer(now: UInt64)
@@ -42,42 +42,24 @@ package final class Reactor: Sendable {
   private let followedThread = Atomic<UInt64>(0)
   private let backupPoller = BackupPoller()
   private let thread = Mutex<JoinableThread?>(nil)
-  private let epoll: Int32
-  private let wake: Int32
+  private let queue: EventQueue
+  private let wake: WakeUp
   private static let wakeToken: UInt64 = 0
   /// The thread does not wake up for alarms alone more often than this; one may be late by as much.
   private static let alarmGap: UInt64 = 5_000_000
-  private static let eventsPerTurn: Int32 = 64
   /// What a turn spends on handshakes, so that the servers' own messages are not late.
   private static let handshakeSlice: Int64 = 500_000
 
   init() throws(RPCError) {
-    epoll = serai_net_epoll_create()
-    guard epoll >= 0 else { throw .system("epoll_create for", "the RPC endpoint", -epoll) }
-    wake = serai_net_eventfd()
-    guard wake >= 0 else {
-      close(epoll)
-      throw .system("eventfd for", "the RPC endpoint", -wake)
-    }
-    let result = serai_net_epoll_control(epoll, 1, wake, SERAI_NET_EPOLLIN, Self.wakeToken)
-    guard result == 0 else {
-      close(epoll)
-      close(wake)
-      throw .system("epoll_ctl for", "the RPC endpoint", -result)
-    }
     do throws(SystemError) {
+      queue = try EventQueue()
+      wake = try WakeUp()
+      try queue.add(wake.descriptor.number, .readable, token: Self.wakeToken)
       let started = try JoinableThread(named: "rpc-reactor", stackBytes: 0) { [self] in run() }
       thread.withLock { $0 = started }
     } catch {
-      close(epoll)
-      close(wake)
-      throw .system("pthread_create for", "the RPC endpoint", error.errno.rawValue)
+      throw .system("\(error.operation) for", "the RPC endpoint", error.errno.rawValue)
     }
-  }
-
-  deinit {
-    close(epoll)
-    close(wake)
   }
 
   /// Watches a descriptor, edge-triggered, both directions, until `remove`.
@@ -88,18 +70,19 @@ package final class Reactor: Sendable {
       return state.lastToken
     }
     source.alarm.token.store(token, ordering: .sequentiallyConsistent)
-    let events = SERAI_NET_EPOLLIN | SERAI_NET_EPOLLOUT | SERAI_NET_EPOLLRDHUP | SERAI_NET_EPOLLET
-    let result = serai_net_epoll_control(epoll, 1, descriptor, events, token)
-    guard result == 0 else {
+    do throws(SystemError) {
+      try queue.add(descriptor, [.readable, .writable, .peerClosed, .edgeTriggered], token: token)
+    } catch {
       state.withLock { $0.sources[token] = nil }
-      throw .system("epoll_ctl for", "a connection", -result)
+      throw .system("epoll_ctl for", "a connection", error.errno.rawValue)
     }
     schedule(source.alarm)
     return token
   }
 
   package func remove(_ token: UInt64, _ descriptor: Int32) {
-    _ = serai_net_epoll_control(epoll, 2, descriptor, 0, 0)
+    // It fails for a descriptor that is not in the queue, which is the aim.
+    try? queue.remove(descriptor)
     state.withLock { state in
       state.sources[token] = nil
       state.urgent.removeAll { $0 == token }
@@ -126,13 +109,13 @@ package final class Reactor: Sendable {
       state.alarms.insert(time, token)
       return time < state.sleepsUntil
     }
-    if wakes { serai_net_eventfd_signal(wake) }
+    if wakes { wake.signal() }
   }
 
   /// `RPCEndpoint.followUp`.
   package func followUp(_ action: @escaping @Sendable (Blocking) -> Void) {
     following.set(action)
-    serai_net_eventfd_signal(wake)
+    wake.signal()
   }
 
   /// Whether the caller runs on this thread, and what `followUp` was given runs after it.
@@ -141,7 +124,7 @@ package final class Reactor: Sendable {
   /// Ends the thread and waits for it; not from the thread itself.
   func stop() {
     state.withLock { $0.stopping = true }
-    serai_net_eventfd_signal(wake)
+    wake.signal()
     thread.withLock { $0.take() }?.join()
     backupPoller.stop()
   }
@@ -156,7 +139,6 @@ package final class Reactor: Sendable {
 
   /// - Parameter isBackupPoller: the reactor's own thread is held up, and this one makes room when it is back.
   private func run(isBackupPoller: Bool = false) {
-    var ready = [serai_net_ready](repeating: serai_net_ready(), count: Int(Self.eventsPerTurn))
     var buffer = [UInt8](repeating: 0, count: 256 << 10)
     var unfinished: [UInt64] = []
     var handshakes: HandshakeQueue = HandshakeQueue()
@@ -164,20 +146,22 @@ package final class Reactor: Sendable {
     var lastAlarms: UInt64 = 0
     defer { followedThread.store(0, ordering: .relaxed) }
     while true {
-      let timeout = isDone ? sleep(notBefore: lastAlarms &+ Self.alarmGap) : 0
-      let count = serai_net_epoll_wait(epoll, &ready, Self.eventsPerTurn, timeout)
-      let again: [UInt64] = count == Self.eventsPerTurn ? state.withLock { $0.urgent } + unfinished : unfinished
+      let timeout: Int32? = isDone ? sleep(notBefore: lastAlarms &+ Self.alarmGap) : 0
+      // Waiting fails only for a closed queue.
+      let ready: [EventQueue.Event] = (try? queue.wait(timeoutMilliseconds: timeout)) ?? []
+      let hasBacklog: Bool = ready.count == EventQueue.eventsPerWait
+      let again: [UInt64] = hasBacklog ? state.withLock { $0.urgent } + unfinished : unfinished
       unfinished = []
-      for token in again { serve(token, 0, &buffer, &unfinished) }
-      for index in 0..<max(0, Int(count)) {
-        if ready[index].token == Self.wakeToken {
-          serai_net_eventfd_clear(wake)
-        } else if ready[index].events & SERAI_NET_EPOLLIN != 0,
-          let stage = state.withLock({ $0.sources[ready[index].token] })?.handshakeStage
+      for token in again { serve(token, [], &buffer, &unfinished) }
+      for event in ready {
+        if event.token == Self.wakeToken {
+          wake.drain()
+        } else if event.events.contains(.readable),
+          let stage = state.withLock({ $0.sources[event.token] })?.handshakeStage
         {
-          handshakes.add(ready[index].token, ready[index].events, at: stage)
+          handshakes.add(event.token, event.events, at: stage)
         } else {
-          serve(ready[index].token, ready[index].events, &buffer, &unfinished)
+          serve(event.token, event.events, &buffer, &unfinished)
         }
       }
       if !handshakes.isEmpty {
@@ -213,24 +197,26 @@ package final class Reactor: Sendable {
       backupPoller.isThere
         || backupPoller.start(named: "rpc-stand-in", serve: { [weak self] in self?.run(isBackupPoller: true) })
     else { return false }
-    backupPoller.replace(during: body) { serai_net_eventfd_signal(wake) }
+    backupPoller.replace(during: body) { wake.signal() }
     return true
   }
 
-  private func serve(_ token: UInt64, _ events: UInt32, _ buffer: inout [UInt8], _ unfinished: inout [UInt64]) {
+  private func serve(
+    _ token: UInt64, _ events: EventQueue.Interest, _ buffer: inout [UInt8], _ unfinished: inout [UInt64]
+  ) {
     guard let source = state.withLock({ $0.sources[token] }) else { return }
     if source.ready(events, &buffer), !unfinished.contains(token) { unfinished.append(token) }
   }
 
-  /// Says that the thread is about to sleep, and for how many milliseconds, rounded up; -1 for ever.
-  private func sleep(notBefore earliest: UInt64) -> Int32 {
+  /// Says that the thread is about to sleep, and for how many milliseconds, rounded up; nil for ever.
+  private func sleep(notBefore earliest: UInt64) -> Int32? {
     let until = state.withLock { state in
       let first = state.alarms.first
       // Time 0 is for what is to be done at once.
       state.sleepsUntil = first == 0 || first == .max ? first : max(first, earliest)
       return state.sleepsUntil
     }
-    guard until < .max else { return -1 }
+    guard until < .max else { return nil }
     let now = UInt64(Clock.monotonicNanoseconds)
     return until <= now ? 0 : Int32(clamping: (until - now + 999_999) / 1_000_000)
   }

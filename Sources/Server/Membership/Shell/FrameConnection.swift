@@ -88,10 +88,10 @@ final class FrameConnection: Pollable {
 
   func abandon() { fail("this agent is shutting down") }
 
-  func ready(_ events: UInt32, _ buffer: inout [UInt8]) -> Bool {
+  func ready(_ events: EventQueue.Interest, _ buffer: inout [UInt8]) -> Bool {
     guard let socket = state.withLock({ $0.socket }) else { return false }
     if state.withLock({ $0.connecting }) {
-      guard events & (SERAI_NET_EPOLLOUT | SERAI_NET_EPOLLERR | SERAI_NET_EPOLLHUP) != 0 else { return false }
+      guard !events.isDisjoint(with: [.writable, .error, .hangUp]) else { return false }
       if let failure = pendingError(ofSocket: socket.descriptor) {
         fail("connecting to \(address) failed: \(failure.name)")
         return false

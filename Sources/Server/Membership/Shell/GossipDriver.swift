@@ -147,7 +147,7 @@ final class GossipDriver: Pollable {
     }
   }
 
-  func ready(_ events: UInt32, _ buffer: inout [UInt8]) -> Bool {
+  func ready(_ events: EventQueue.Interest, _ buffer: inout [UInt8]) -> Bool {
     guard let socket = state.withLock({ $0.socket }) else { return false }
     for _ in 0..<Self.packetsAtOnce {
       var source = serai_net_address()

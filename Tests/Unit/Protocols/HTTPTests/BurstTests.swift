@@ -1,4 +1,3 @@
-import CNet
 import Glibc
 import HTTP
 import Linux
@@ -54,30 +53,28 @@ import Testing
     await withCheckedContinuation { continuation in
       do throws(SystemError) {
         try DetachedThread.start(named: "burst") {
-          continuation.resume(returning: Self.ask(descriptors, rounds))
+          continuation.resume(returning: (try? Self.ask(descriptors, rounds)) ?? 0)
         }
       } catch { continuation.resume(returning: 0) }
     }
   }
 
-  private static func ask(_ descriptors: [Int32], _ rounds: Int) -> Int {
+  private static func ask(_ descriptors: [Int32], _ rounds: Int) throws -> Int {
     let request = Array("GET / HTTP/1.1\r\nHost: h\r\n\r\n".utf8)
-    let epoll = serai_net_epoll_create()
-    defer { close(epoll) }
+    let queue = try EventQueue()
     func send(_ descriptor: Int32) {
       _ = request.withUnsafeBytes { Glibc.send(descriptor, $0.baseAddress, $0.count, 0) }
     }
     for descriptor in descriptors {
-      guard serai_net_epoll_control(epoll, 1, descriptor, SERAI_NET_EPOLLIN, UInt64(descriptor)) == 0 else { return 0 }
+      try queue.add(descriptor, .readable, token: UInt64(descriptor))
       send(descriptor)
     }
-    var ready = [serai_net_ready](repeating: serai_net_ready(), count: 64)
     var bytes = [UInt8](repeating: 0, count: 4096)
     var (answers, asked) = (0, descriptors.count)
     while answers < descriptors.count * rounds {
-      let found = serai_net_epoll_wait(epoll, &ready, 64, 10_000)
-      if found <= 0 { break }
-      for event in ready.prefix(Int(found)) {
+      let ready = try queue.wait(timeoutMilliseconds: 10_000)
+      if ready.isEmpty { break }
+      for event in ready {
         let descriptor = Int32(event.token)
         // An answer of a hundred bytes comes whole.
         guard recv(descriptor, &bytes, bytes.count, 0) > 0 else { return answers }

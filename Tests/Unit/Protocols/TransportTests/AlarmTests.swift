@@ -1,4 +1,3 @@
-import CNet
 import Glibc
 import Linux
 import Synchronization
@@ -24,15 +23,17 @@ import Testing
   /// A source that nothing comes for.
   private final class Sleeper: Pollable {
     let alarm = Alarm()
-    let descriptor = serai_net_eventfd()
+    private let wake: WakeUp
     private let times = Mutex<[UInt64]>([])
 
-    deinit { close(descriptor) }
+    init() throws { wake = try WakeUp() }
+
+    var descriptor: Int32 { wake.descriptor.number }
 
     /// When it was called.
     var rung: [UInt64] { times.withLock { $0 } }
 
-    func ready(_ events: UInt32, _ buffer: inout [UInt8]) -> Bool { false }
+    func ready(_ events: EventQueue.Interest, _ buffer: inout [UInt8]) -> Bool { false }
     func abandon() {}
     func timer(now: UInt64) {
       alarm.time = .max
@@ -51,7 +52,7 @@ import Testing
     let millisecond: UInt64 = 1_000_000
     // First and last time: as it was, earlier, later.
     let plans = [(30, 30), (60_000, 40), (20, 80)].map { (UInt64($0) * millisecond, UInt64($1) * millisecond) }
-    let sources = plans.map { _ in Sleeper() }
+    let sources = try plans.map { _ in try Sleeper() }
     for (source, plan) in zip(sources, plans) {
       _ = try reactor.add(source, source.descriptor)
       for time in [plan.0, plan.1] {

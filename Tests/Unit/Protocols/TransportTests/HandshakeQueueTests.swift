@@ -1,3 +1,4 @@
+import Linux
 import Testing
 
 @testable import Transport
@@ -5,9 +6,11 @@ import Testing
 @Suite struct HandshakeQueueTests {
   @Test func whatIsBegunComesFirstAndThenTheNewest() {
     var queue = HandshakeQueue()
-    for token in 1...5 as ClosedRange<UInt64> { queue.add(token, 1, at: token.isMultiple(of: 2) ? .begun : .fresh) }
-    queue.add(1, 2, at: .fresh)
+    for token in 1...5 as ClosedRange<UInt64> {
+      queue.add(token, .readable, at: token.isMultiple(of: 2) ? .begun : .fresh)
+    }
+    queue.add(1, .writable, at: .fresh)
     let served = (0..<10).compactMap { _ in queue.next() }
-    #expect(served.map(\.token) == [2, 4, 5, 3, 1] && served.last?.events == 3 && queue.isEmpty)
+    #expect(served.map(\.token) == [2, 4, 5, 3, 1] && served.last?.events == [.readable, .writable] && queue.isEmpty)
   }
 }

@@ -1,5 +1,4 @@
-import CNet
-import Glibc
+import Linux
 import Synchronization
 import TestKit
 import Testing
@@ -8,14 +7,18 @@ import Testing
 
 /// A descriptor that is ready as soon as it is watched.
 private final class Source: Pollable {
-  let descriptor = serai_net_eventfd()
+  private let wake: WakeUp
   let alarm = Alarm()
   private let action: @Sendable () -> Void
 
-  init(_ action: @escaping @Sendable () -> Void) { self.action = action }
-  deinit { close(descriptor) }
+  init(_ action: @escaping @Sendable () -> Void) throws {
+    self.action = action
+    wake = try WakeUp()
+  }
 
-  func ready(_ events: UInt32, _ buffer: inout [UInt8]) -> Bool {
+  var descriptor: Int32 { wake.descriptor.number }
+
+  func ready(_ events: EventQueue.Interest, _ buffer: inout [UInt8]) -> Bool {
     action()
     return false
   }
@@ -29,10 +32,10 @@ private final class Source: Pollable {
     let count = 200
     let reactor = try Reactor()
     let served = Mutex<[Int]>([])
-    let sources = (1...count).map { number in Source { served.withLock { $0.append(number) } } }
+    let sources = try (1...count).map { number in try Source { served.withLock { $0.append(number) } } }
 
     // All become ready while the reactor's thread is busy.
-    let first = Source {
+    let first = try Source {
       let tokens = sources.compactMap { try? reactor.add($0, $0.descriptor) }
       if isUrgent, let last = tokens.last { reactor.makeUrgent(last) }
     }

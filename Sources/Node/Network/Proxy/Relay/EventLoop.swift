@@ -1,4 +1,3 @@
-internal import CNet
 internal import Linux
 
 /// What waits for a descriptor.
@@ -15,26 +14,23 @@ protocol DeadlineHandler: AnyObject {
 final class EventLoop {
   private struct Watch {
     let handler: any EventHandler
-    let events: UInt32
+    let events: EventQueue.Interest
     /// Tells an event of a closed descriptor from one of the next with its number.
     let token: UInt64
   }
 
   /// Monotonic nanoseconds, as of the last wake-up.
   private(set) var now: Int64 = Clock.monotonicNanoseconds
-  private let epoll: FileDescriptor
+  private let queue: EventQueue
   /// By descriptor.
   private var watches: [Watch?] = []
   private var generation: UInt64 = 0
   private var deadlines: [ObjectIdentifier: (time: Int64, handler: any DeadlineHandler)] = [:]
   /// No deadline is earlier.
   private var earliest: Int64 = .max
-  private var ready: [serai_net_ready] = Array(repeating: serai_net_ready(), count: 64)
 
   init() throws(ProxyError) {
-    let number: Int32 = serai_net_epoll_create()
-    guard number >= 0 else { throw ProxyError("epoll_create1 failed: \(Errno(rawValue: -number))") }
-    epoll = FileDescriptor(adopting: number)
+    do throws(SystemError) { queue = try EventQueue() } catch { throw ProxyError("\(error)") }
   }
 
   /// Keeps `handler` until it waits for nothing, which it must before the descriptor is closed.
@@ -42,18 +38,29 @@ final class EventLoop {
   @discardableResult func watch(_ number: Int32, reading: Bool, writing: Bool, _ handler: any EventHandler) -> Bool {
     let index = Int(number)
     if index >= watches.count { watches += Array(repeating: nil, count: index + 1 - watches.count) }
-    let events: UInt32 = (reading ? SERAI_NET_EPOLLIN : 0) | (writing ? SERAI_NET_EPOLLOUT : 0)
-    let before: UInt32 = watches[index]?.events ?? 0
+    var events: EventQueue.Interest = reading ? .readable : []
+    if writing { events.insert(.writable) }
+    let before: EventQueue.Interest = watches[index]?.events ?? []
     if events == before { return true }
     generation &+= 1
     let token: UInt64 = watches[index]?.token ?? generation << 32 | UInt64(index)
-    // A descriptor that stays in the set without events would still report a hang-up at every wait.
-    let operation: Int32 = events == 0 ? EPOLL_CTL_DEL : before == 0 ? EPOLL_CTL_ADD : EPOLL_CTL_MOD
-    let isDone: Bool = serai_net_epoll_control(epoll.number, operation, number, events, token) == 0
-    if isDone || events == 0 {
-      watches[index] = events == 0 ? nil : Watch(handler: handler, events: events, token: token)
+    do throws(SystemError) {
+      if events.isEmpty {
+        // A descriptor that stays in the set without events would still report a hang-up at every wait.
+        watches[index] = nil
+        try queue.remove(number)
+        return true
+      }
+      if before.isEmpty {
+        try queue.add(number, events, token: token)
+      } else {
+        try queue.modify(number, events, token: token)
+      }
+      watches[index] = Watch(handler: handler, events: events, token: token)
+      return true
+    } catch {
+      return false
     }
-    return isDone
   }
 
   /// Replaces the handler's deadline; nil for none.
@@ -67,15 +74,15 @@ final class EventLoop {
 
   /// Waits once, and runs the handlers that are due.
   func turn() {
-    let wait: Int32 = deadlines.isEmpty ? -1 : Int32(clamping: max(earliest - now, 0) / 1_000_000 + 1)
-    let count: Int32 = serai_net_epoll_wait(epoll.number, &ready, Int32(ready.count), wait)
+    let wait: Int32? = deadlines.isEmpty ? nil : Int32(clamping: max(earliest - now, 0) / 1_000_000 + 1)
+    // Waiting fails only for a closed queue.
+    let ready: [EventQueue.Event] = (try? queue.wait(timeoutMilliseconds: wait)) ?? []
     now = Clock.monotonicNanoseconds
-    for index in 0..<Int(max(count, 0)) {
-      let event: serai_net_ready = ready[index]
+    for event in ready {
       guard let watch = watches[Int(event.token & 0xffff_ffff)], watch.token == event.token else { continue }
-      let hasFailed: Bool = event.events & (SERAI_NET_EPOLLHUP | SERAI_NET_EPOLLERR) != 0
-      let events: UInt32 = hasFailed ? watch.events : watch.events & event.events
-      watch.handler.handle(isReadable: events & SERAI_NET_EPOLLIN != 0, isWritable: events & SERAI_NET_EPOLLOUT != 0)
+      let hasFailed: Bool = !event.events.isDisjoint(with: [.hangUp, .error])
+      let events: EventQueue.Interest = hasFailed ? watch.events : watch.events.intersection(event.events)
+      watch.handler.handle(isReadable: events.contains(.readable), isWritable: events.contains(.writable))
     }
     if now >= earliest { expire() }
   }

@@ -5,8 +5,6 @@ internal import Locks
 /// One thread that turns the events of sockets into `Signal`s, so that a query needs no thread while it waits.
 /// The DNS standby uses it too, and has no RPC reactor.
 final class SocketWatcher: Sendable {
-  /// EPOLLET: each change is reported once, so a socket must be read until it is empty.
-  private static let edgeTriggered: EventQueue.Interest = .init(rawValue: 1 << 31)
   private static let instance: Mutex<SocketWatcher?> = .init(nil)
 
   private let queue: EventQueue
@@ -29,7 +27,7 @@ final class SocketWatcher: Sendable {
 
   func add(_ socket: Int32, notifying signal: Signal) throws(SystemError) {
     signals.withLock { $0[UInt64(socket)] = signal }
-    try queue.add(socket, [.readable, .writable, Self.edgeTriggered], token: UInt64(socket))
+    try queue.add(socket, [.readable, .writable, .edgeTriggered], token: UInt64(socket))
   }
 
   /// Call it before the socket is closed, which takes it out of the queue.
