@@ -1,3 +1,4 @@
+internal import BaseEncoding
 internal import Codec
 internal import HTTP
 internal import State
@@ -18,20 +19,7 @@ enum PageToken {
   }
 
   /// A percent sign without two hexadecimal digits stands for itself.
-  static func decode(_ token: String) -> String {
-    var key: [UInt8] = []
-    var rest: ArraySlice<UInt8> = Array(token.utf8)[...]
-    while let byte = rest.popFirst() {
-      let digits: [Int] = rest.prefix(2).compactMap { Character(Unicode.Scalar($0)).hexDigitValue }
-      if byte == UInt8(ascii: "%"), digits.count == 2 {
-        key.append(UInt8(digits[0] * 16 + digits[1]))
-        rest.removeFirst(2)
-      } else {
-        key.append(byte)
-      }
-    }
-    return String(decoding: key, as: UTF8.self)
-  }
+  static func decode(_ token: String) -> String { PercentEscapes.decodeLeniently(token.utf8) }
 }
 
 extension Identifier: PageKey {

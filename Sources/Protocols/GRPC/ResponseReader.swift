@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// Turns the headers and data of one HTTP/2 response into gRPC messages and a status.
 struct ResponseReader {
   /// The limit that gRPC libraries have by default.
@@ -21,7 +23,7 @@ struct ResponseReader {
     switch name {
     case ":status": httpStatus = number
     case "grpc-status": code = number.flatMap(GRPCStatus.Code.init) ?? .unknown
-    case "grpc-message": message = Self.percentDecoded(value[...])
+    case "grpc-message": message = PercentEscapes.decodeLeniently(value)
     default: break
     }
   }
@@ -69,21 +71,5 @@ struct ResponseReader {
       default: .unknown
       }
     return GRPCStatus(code: code, message: "the response has HTTP status \(httpStatus ?? 0) and no gRPC status")
-  }
-
-  private static func percentDecoded(_ text: ArraySlice<UInt8>) -> String {
-    var rest: ArraySlice<UInt8> = text
-    var bytes: [UInt8] = []
-    while let byte = rest.popFirst() {
-      if byte == UInt8(ascii: "%"), rest.count >= 2,
-        let escaped = UInt8(String(decoding: rest.prefix(2), as: UTF8.self), radix: 16)
-      {
-        bytes.append(escaped)
-        rest = rest.dropFirst(2)
-      } else {
-        bytes.append(byte)
-      }
-    }
-    return String(decoding: bytes, as: UTF8.self)
   }
 }

@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// The identity in a service's certificate: `spiffe://<trust domain>/ns/<namespace>/dc/<datacenter>/svc/<service>`.
 public struct SPIFFEID: Equatable, Sendable {
   /// In lower case.
@@ -27,17 +29,6 @@ public struct SPIFFEID: Equatable, Sendable {
   }
 
   private static func unescaped(_ part: ArraySlice<UInt8>) -> String? {
-    var bytes: [UInt8] = []
-    var rest = part.makeIterator()
-    func digit() -> UInt8? { rest.next().flatMap { UInt8(String(Unicode.Scalar($0)), radix: 16) } }
-    while let byte = rest.next() {
-      if byte == UInt8(ascii: "%") {
-        guard let high = digit(), let low = digit() else { return nil }
-        bytes.append(high << 4 | low)
-      } else {
-        bytes.append(byte)
-      }
-    }
-    return String(validating: bytes, as: UTF8.self)
+    PercentEscapes.decode(part).flatMap { String(validating: $0, as: UTF8.self) }
   }
 }

@@ -161,21 +161,10 @@ private func percentDecoded(_ text: Span<UInt8>, plusIsSpace: Bool) throws(HTTPT
   // What is part of a string at ASCII borders is UTF-8.
   let given = String(validating: text) ?? ""
   if isPlain { return given }
-  var bytes: [UInt8] = []
-  bytes.reserveCapacity(text.count)
-  var index = 0
-  while index < text.count {
-    let byte = text[index]
-    index += 1
-    if byte == UInt8(ascii: "%") {
-      guard index + 1 < text.count, let high = Base16.value(text[index]), let low = Base16.value(text[index + 1]) else {
-        throw HTTPTargetError(message: "\"\(given)\" has a % that is not followed by two hexadecimal digits")
-      }
-      bytes.append(high << 4 | low)
-      index += 2
-    } else {
-      bytes.append(byte == UInt8(ascii: "+") && plusIsSpace ? 0x20 : byte)
-    }
+
+  let spaced: [UInt8] = given.utf8.map { $0 == UInt8(ascii: "+") && plusIsSpace ? UInt8(ascii: " ") : $0 }
+  guard let bytes = PercentEscapes.decode(spaced) else {
+    throw HTTPTargetError(message: "\"\(given)\" has a % that is not followed by two hexadecimal digits")
   }
   guard !bytes.contains(0) else { throw HTTPTargetError(message: "\"\(given)\" contains a NUL byte") }
   guard let decoded = String(validating: bytes.span) else {

@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 // `urlParse` and `urlJoin`: the components of RFC 3986 as a map.
 extension FunctionSets {
   static func addSprigURLs(_ table: inout FunctionTable) {
@@ -120,13 +122,10 @@ private enum URLComponents {
   }
 
   private static func decoded(_ text: Bytes) throws -> [UInt8] {
-    let pieces = text.split(separator: UInt8(ascii: "%"), omittingEmptySubsequences: false)
-    return try pieces.dropFirst().reduce(into: Array(pieces.first ?? [])) { bytes, piece in
-      let digits = piece.prefix(2).compactMap { $0.digit(radix: 16) }
-      guard digits.count == 2 else { throw invalid("a % is not followed by two hexadecimal digits") }
-      bytes.append(UInt8(digits[0] * 16 + digits[1]))
-      bytes += piece.dropFirst(2)
+    guard let bytes = PercentEscapes.decode(text) else {
+      throw invalid("a % is not followed by two hexadecimal digits")
     }
+    return bytes
   }
 
   private static func invalid(_ reason: String) -> FunctionFailure { FunctionFailure("the URL is invalid: " + reason) }

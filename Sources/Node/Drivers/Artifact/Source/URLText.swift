@@ -18,26 +18,14 @@ extension String {
   }
 
   /// The text with `%XX` decoded; a malformed escape is kept.
-  var percentDecoded: String {
-    var bytes: [UInt8] = []
-    var rest = Array(utf8)[...]
-    while let byte = rest.popFirst() {
-      if byte == UInt8(ascii: "%"), let value = Self.escapedByte(atStartOf: rest) {
-        bytes.append(value)
-        rest = rest.dropFirst(2)
-      } else {
-        bytes.append(byte)
-      }
-    }
-    return String(decoding: bytes, as: UTF8.self)
-  }
+  var percentDecoded: String { PercentEscapes.decodeLeniently(utf8) }
 
   /// The text with the bytes that may not appear in a URL percent-encoded; delimiters and valid escapes are kept.
   var escapedForURL: String {
     var text = ""
     var rest = Array(utf8)[...]
     while let byte = rest.popFirst() {
-      let isStrayPercent = byte == UInt8(ascii: "%") && Self.escapedByte(atStartOf: rest) == nil
+      let isStrayPercent = byte == UInt8(ascii: "%") && PercentEscapes.escapedByte(atStartOf: rest) == nil
       if byte <= 0x20 || byte >= 0x7F || "\"<>\\^`{|}".utf8.contains(byte) || isStrayPercent {
         text += "%" + Base16.text([byte]).uppercased()
       } else {
@@ -45,9 +33,5 @@ extension String {
       }
     }
     return text
-  }
-
-  private static func escapedByte(atStartOf digits: ArraySlice<UInt8>) -> UInt8? {
-    Base16.decode(digits.prefix(2))?.first
   }
 }
