@@ -1,4 +1,5 @@
 import BaseEncoding
+import Codec
 import Glibc
 
 extension StandardFunctions {
@@ -6,128 +7,41 @@ extension StandardFunctions {
     [
       "timestamp": Function([], result: .string) { _, _ throws(FunctionFailure) in
         guard let now = host.now else { throw FunctionFailure("no clock is given") }
-        return .string(Timestamp(seconds: now() / 1_000_000_000, nanoseconds: 0, offset: 0).text)
+        return .string(OffsetTime(seconds: now() / 1_000_000_000).text)
       },
       "timeadd": Function([.init("timestamp", .string), .init("duration", .string)], result: .string) {
         a, _ throws(FunctionFailure) in
-        var time = try Timestamp(parsing: try a.string(0))
+        var time = try OffsetTime.read(try a.string(0))
         time.add(nanoseconds: try duration(try a.string(1)))
         return .string(time.text)
       },
       "formatdate": Function([.init("format", .string), .init("time", .string)], result: .string) {
         a, _ throws(FunctionFailure) in
-        .string(try Timestamp(parsing: try a.string(1), argument: 1).formatted(try a.string(0)))
+        .string(try OffsetTime.read(try a.string(1), argument: 1).formatted(try a.string(0)))
       },
     ]
   }
 
   /// A duration as `1h30m`, `-1.5s`, `300ms`, in nanoseconds.
   static func duration(_ text: String) throws(FunctionFailure) -> Int64 {
-    let failure = FunctionFailure(
-      "\"\(text)\" is no duration; write a number and a unit, such as 90s, 1h30m, 500ms", argument: 1)
-    var bytes = Array(text.utf8)[...]
-    let negative = bytes.first == UInt8(ascii: "-")
-    if negative || bytes.first == UInt8(ascii: "+") { bytes = bytes.dropFirst() }
-    if Array(bytes) == [0x30] { return 0 }
-    guard !bytes.isEmpty else { throw failure }
-    let units: [String: Int64] = [
-      "ns": 1, "us": 1_000, "µs": 1_000, "μs": 1_000, "ms": 1_000_000, "s": 1_000_000_000, "m": 60_000_000_000,
-      "h": 3_600_000_000_000,
-    ]
-    var total = Number.zero
-    while !bytes.isEmpty {
-      let digits = bytes.prefix { (0x30...0x39).contains($0) || $0 == UInt8(ascii: ".") }
-      bytes = bytes.dropFirst(digits.count)
-      let unit = bytes.prefix { !(0x30...0x39).contains($0) && $0 != UInt8(ascii: ".") }
-      bytes = bytes.dropFirst(unit.count)
-      guard digits.count < 40, let value = Number(String(decoding: digits, as: UTF8.self)),
-        let factor = units[String(decoding: unit, as: UTF8.self)]
-      else { throw failure }
-      total = total + (value * Number(Int(factor))).truncated
+    guard let duration = Nanoseconds(parsing: text) else {
+      throw FunctionFailure(
+        "\"\(text)\" is no duration; write a number and a unit, such as 90s, 1h30m, 500ms", argument: 1)
     }
-    guard let nanoseconds = (negative ? total.negated : total).asInt else { throw failure }
-    return Int64(nanoseconds)
+    return duration.count
   }
 }
 
-/// A time of RFC 3339 with its own offset from UTC.
-struct Timestamp {
-  /// Since 1970-01-01T00:00:00Z.
-  var seconds: Int64
-  /// 0 to 999,999,999.
-  var nanoseconds: Int64
-  /// Seconds east of UTC.
-  var offset: Int64
-
-  init(seconds: Int64, nanoseconds: Int64, offset: Int64) {
-    self.seconds = seconds
-    self.nanoseconds = nanoseconds
-    self.offset = offset
-  }
-
-  init(parsing text: String, argument: Int = 0) throws(FunctionFailure) {
-    let bytes = Array(text.utf8)
-    func fail(_ what: String) -> FunctionFailure {
-      FunctionFailure("\"\(text)\" is no time in the form 2006-01-02T15:04:05Z: \(what)", argument: argument)
+extension OffsetTime {
+  /// Reads a time that is given to a function.
+  static func read(_ text: String, argument: Int = 0) throws(FunctionFailure) -> OffsetTime {
+    // HCL takes only a capital T and Z.
+    guard !text.contains(where: "tz ".contains), let time = OffsetTime(parsing: text) else {
+      throw FunctionFailure(
+        "\"\(text)\" is no valid time in the form 2006-01-02T15:04:05Z or 2006-01-02T15:04:05+02:00", argument: argument
+      )
     }
-    func number(_ at: Int, _ count: Int, _ what: String) throws(FunctionFailure) -> Int64 {
-      guard at + count <= bytes.count else { throw fail("it ends before the \(what)") }
-      var value: Int64 = 0
-      for byte in bytes[at..<at + count] {
-        guard (0x30...0x39).contains(byte) else { throw fail("the \(what) must have \(count) digits") }
-        value = value * 10 + Int64(byte - 0x30)
-      }
-      return value
-    }
-    func expect(_ at: Int, _ character: Character) throws(FunctionFailure) {
-      guard at < bytes.count, bytes[at] == character.asciiValue else { throw fail("\"\(character)\" is missing") }
-    }
-    let year = try number(0, 4, "year")
-    try expect(4, "-")
-    let month = try number(5, 2, "month")
-    try expect(7, "-")
-    let day = try number(8, 2, "day")
-    try expect(10, "T")
-    let hour = try number(11, 2, "hour")
-    try expect(13, ":")
-    let minute = try number(14, 2, "minute")
-    try expect(16, ":")
-    let second = try number(17, 2, "second")
-    var at = 19
-    nanoseconds = 0
-    if at < bytes.count, bytes[at] == UInt8(ascii: ".") {
-      var scale: Int64 = 100_000_000
-      at += 1
-      let start = at
-      while at < bytes.count, (0x30...0x39).contains(bytes[at]) {
-        nanoseconds += Int64(bytes[at] - 0x30) * scale
-        scale /= 10
-        at += 1
-      }
-      if at == start { throw fail("digits are missing after the point") }
-    }
-    guard at < bytes.count else { throw fail("the offset is missing: Z, or hours and minutes as +02:00") }
-    offset = 0
-    if bytes[at] == UInt8(ascii: "Z") {
-      at += 1
-    } else {
-      guard bytes[at] == UInt8(ascii: "+") || bytes[at] == UInt8(ascii: "-") else {
-        throw fail("the offset must be Z or as +02:00")
-      }
-      let (hours, minutes) = (try number(at + 1, 2, "offset"), try number(at + 4, 2, "offset"))
-      try expect(at + 3, ":")
-      guard hours < 24, minutes < 60 else { throw fail("the offset is out of range") }
-      offset = (hours * 3_600 + minutes * 60) * (bytes[at] == UInt8(ascii: "-") ? -1 : 1)
-      at += 6
-    }
-    guard at == bytes.count else { throw fail("something follows the time") }
-    guard (1...12).contains(month) else { throw fail("the month is out of range") }
-    guard day >= 1, day <= Gregorian.length(ofMonth: Int(month), year: Int(year)) else {
-      throw fail("the day is out of range")
-    }
-    guard hour < 24, minute < 60, second < 60 else { throw fail("the time of day is out of range") }
-    let days: Int64 = Gregorian.days(year: Int(year), month: Int(month), day: Int(day))
-    seconds = days * 86_400 + hour * 3_600 + minute * 60 + second - offset
+    return time
   }
 
   mutating func add(nanoseconds amount: Int64) {
@@ -164,14 +78,14 @@ struct Timestamp {
 
   private func zone(colon: Bool) -> String {
     let minutes = abs(offset) / 60
-    return (offset < 0 ? "-" : "+") + Timestamp.digits(minutes / 60, 2) + (colon ? ":" : "")
-      + Timestamp.digits(minutes % 60, 2)
+    return (offset < 0 ? "-" : "+") + Self.digits(minutes / 60, 2) + (colon ? ":" : "")
+      + Self.digits(minutes % 60, 2)
   }
 
   /// RFC 3339 without a fraction of the second.
   var text: String {
     let f = fields
-    let d = Timestamp.digits
+    let d = Self.digits
     return "\(d(f.year, 4))-\(d(f.month, 2))-\(d(f.day, 2))T\(d(f.hour, 2)):\(d(f.minute, 2)):\(d(f.second, 2))"
       + (offset == 0 ? "Z" : zone(colon: true))
   }
@@ -217,19 +131,19 @@ struct Timestamp {
 
   private func field(_ verb: String) throws(FunctionFailure) -> String {
     let f = fields
-    let d = Timestamp.digits
+    let d = Self.digits
     let half = f.hour % 12 == 0 ? 12 : f.hour % 12
     switch verb {
     case "YYYY": return d(f.year, 4)
     case "YY": return d(f.year % 100, 2)
-    case "MMMM": return Timestamp.months[Int(f.month) - 1]
-    case "MMM": return String(Timestamp.months[Int(f.month) - 1].prefix(3))
+    case "MMMM": return Self.months[Int(f.month) - 1]
+    case "MMM": return String(Self.months[Int(f.month) - 1].prefix(3))
     case "MM": return d(f.month, 2)
     case "M": return d(f.month, 1)
     case "DD": return d(f.day, 2)
     case "D": return d(f.day, 1)
-    case "EEEE": return Timestamp.weekdays[Int(f.weekday)]
-    case "EEE": return String(Timestamp.weekdays[Int(f.weekday)].prefix(3))
+    case "EEEE": return Self.weekdays[Int(f.weekday)]
+    case "EEE": return String(Self.weekdays[Int(f.weekday)].prefix(3))
     case "hh": return d(f.hour, 2)
     case "h": return d(f.hour, 1)
     case "HH": return d(half, 2)

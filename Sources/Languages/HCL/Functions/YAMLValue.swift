@@ -1,3 +1,4 @@
+internal import Codec
 internal import YAML
 
 /// What `yamldecode` makes of a document: the types of plain scalars are those of YAML 1.1's most used schema, with the numbers
@@ -122,7 +123,7 @@ enum YAMLValue {
     }
     let digits = text.filter { $0 != "_" }
     if let number = Number(digits) { return .number(number) }
-    if text.utf8.count == 10, let day = try? Timestamp(parsing: text + "T00:00:00Z") { return .string(day.text) }
+    if text.utf8.count == 10, let day = OffsetTime(parsing: text + "T00:00:00Z") { return .string(day.text) }
     return .string(text)
   }
 }

@@ -1,4 +1,5 @@
 internal import BaseEncoding
+internal import CZ
 internal import Digests
 
 // JSON, base 64 and 32, digests.
@@ -47,17 +48,7 @@ extension FunctionSets {
     table.text("sha1sum") { Base16.encode(try Digest.of($0[0], .sha1)) }
     table.text("sha256sum") { Base16.encode(try Digest.of($0[0], .sha256)) }
     table.text("sha512sum") { Base16.encode(try Digest.of($0[0], .sha512)) }
-    table.text("adler32sum") { Array(String(adler32($0[0])).utf8) }
-  }
-
-  /// RFC 1950's checksum.
-  private static func adler32(_ message: [UInt8]) -> UInt32 {
-    var (low, high): (UInt32, UInt32) = (1, 0)
-    for byte in message {
-      low = (low + UInt32(byte)) % 65521
-      high = (high + low) % 65521
-    }
-    return high << 16 | low
+    table.text("adler32sum") { Array(String(adler32_z(1, $0[0], $0[0].count)).utf8) }
   }
 }
 
