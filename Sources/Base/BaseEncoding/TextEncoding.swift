@@ -30,24 +30,19 @@ public enum TextEncoding {
 
   /// An explanation if the text is not well-formed UTF-8. It gives the line and quotes nothing, as files may hold secrets.
   public static func utf8Problem(_ bytes: [UInt8]) -> String? {
-    var parser = UTF8.ForwardParser()
-    var iterator = bytes.makeIterator()
-    var line: Int = 1
-    while true {
-      switch parser.parseScalar(from: &iterator) {
-      case .valid(let units): if units.first == 0x0A { line += 1 }
-      case .emptyInput: return nil
-      case .error: return "line \(line) is not valid UTF-8: \(singleByteAdvice)"
-      }
+    do throws(UTF8.ValidationError) {
+      _ = try UTF8Span(validating: bytes.span)
+      return nil
+    } catch {
+      let line: Int = bytes[..<error.byteOffsets.lowerBound].count { $0 == 0x0A } + 1
+      return "line \(line) is not valid UTF-8: \(singleByteAdvice)"
     }
   }
 
   /// The name of the character at `offset` and what to write instead, if it is one that word processors and web pages put in the
   /// place of a space, a quote or a hyphen, or one that can't be seen.
   public static func lookalike(in bytes: [UInt8], at offset: Int) -> String? {
-    guard let scalar = String(decoding: bytes.dropFirst(offset).prefix(4), as: UTF8.self).unicodeScalars.first else {
-      return nil
-    }
+    guard let scalar = UTF8.firstScalar(of: bytes.dropFirst(offset)) else { return nil }
     let found: (name: String, advice: String)
     switch scalar.value {
     case 0xA0, 0x2007, 0x202F: found = ("a no-break space", "write a plain space")
@@ -69,4 +64,14 @@ public enum TextEncoding {
 
   /// What to do about bytes that are not UTF-8.
   public static let singleByteAdvice: String = "if the text is Latin-1 or Windows-1252, save it as UTF-8"
+}
+
+extension UTF8 {
+  /// The scalar with which `bytes` begin; nil if they are empty or begin with no well-formed sequence. `width` gives its length.
+  package static func firstScalar(of bytes: ArraySlice<UInt8>) -> Unicode.Scalar? {
+    var parser = ForwardParser()
+    var iterator = bytes.makeIterator()
+    guard case .valid(let sequence) = parser.parseScalar(from: &iterator) else { return nil }
+    return decode(sequence)
+  }
 }

@@ -159,7 +159,7 @@ struct JSONParser {
         try parseEscape()
       case 0..<0x20: throw error("a control character in a string must be escaped, got \(found())")
       case 0x20..<0x80: position += 1
-      default: try parseMultibyte(byte)
+      default: try parseNonASCII()
       }
     }
     throw error("a string without its closing quote")
@@ -178,28 +178,17 @@ struct JSONParser {
     }
   }
 
-  /// One scalar of more than one byte: Unicode 15, table 3-7 (no overlong forms, no surrogates, nothing above U+10FFFF).
-  private mutating func parseMultibyte(_ lead: UInt8) throws(CodecError) {
-    let count: Int
-    var low: UInt8 = 0x80
-    var high: UInt8 = 0xBF
-    switch lead {
-    case 0xC2...0xDF: count = 1
-    case 0xE0: (count, low) = (2, 0xA0)
-    case 0xE1...0xEC, 0xEE...0xEF: count = 2
-    case 0xED: (count, high) = (2, 0x9F)
-    case 0xF0: (count, low) = (3, 0x90)
-    case 0xF1...0xF3: count = 3
-    case 0xF4: (count, high) = (3, 0x8F)
-    default: throw error("a string is not valid UTF-8, got \(found()): \(TextEncoding.singleByteAdvice)")
+  /// Checks all bytes up to the next ASCII character at once, which is faster than scalar by scalar.
+  private mutating func parseNonASCII() throws(CodecError) {
+    let start = position
+    while position < bytes.count, bytes[position] >= 0x80 { position += 1 }
+
+    do throws(UTF8.ValidationError) {
+      _ = try UTF8Span(validating: bytes.span.extracting(start..<position))
+    } catch {
+      let problem = "a string is not valid UTF-8: \(TextEncoding.singleByteAdvice)"
+      throw CodecError(offset: start + error.byteOffsets.lowerBound, problem: problem)
     }
-    for index in 1...count {
-      guard position + index < bytes.count, bytes[position + index] >= low, bytes[position + index] <= high else {
-        throw error("a string is not valid UTF-8: \(TextEncoding.singleByteAdvice)")
-      }
-      (low, high) = (0x80, 0xBF)
-    }
-    position += count + 1
   }
 
   private mutating func enter() throws(CodecError) {

@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// A regular expression in RE2 syntax, matched in time linear in the text whatever the pattern: safe on patterns and texts from
 /// outside.
 ///
@@ -172,15 +174,6 @@ func scalarLength(_ bytes: [UInt8], _ i: Int) -> Int {
 func decode(_ bytes: [UInt8], _ i: Int) -> (scalar: UInt32, length: Int) {
   let b = bytes[i]
   if b < 0x80 { return (UInt32(b), 1) }
-  let length = b >= 0xF0 ? 4 : b >= 0xE0 ? 3 : 2
-  guard b >= 0xC2, b <= 0xF4, i + length <= bytes.count else { return (0xFFFD, 1) }
-  var value = UInt32(b) & (0xFF >> UInt32(length + 1))
-  for k in 1..<length {
-    let next = bytes[i + k]
-    guard next & 0xC0 == 0x80 else { return (0xFFFD, 1) }
-    value = value << 6 | UInt32(next & 0x3F)
-  }
-  let smallest: UInt32 = length == 2 ? 0x80 : length == 3 ? 0x800 : 0x10000
-  guard value >= smallest, value <= 0x10FFFF, !(0xD800..<0xE000).contains(value) else { return (0xFFFD, 1) }
-  return (value, length)
+  guard let scalar = UTF8.firstScalar(of: bytes[i...]) else { return (0xFFFD, 1) }
+  return (scalar.value, UTF8.width(scalar))
 }

@@ -6,9 +6,8 @@ extension BodyDecoder {
   /// repeated blocks are merged, labels may be written as inner blocks or keys, 0 and 1 are booleans, and `${…}` is plain text.
   /// - Returns: the file as a JSON object, and everything that is wrong with the file.
   public static func decodeVersion1(_ source: SourceFile, schema: BlockSchema) -> Parsed<JSONObject> {
-    let start = source.bytes.starts(with: [0xEF, 0xBB, 0xBF]) ? 3 : 0
-    let isJSON = source.bytes[start...].first { !" \t\r\n".utf8.contains($0) } == UInt8(ascii: "{")
-    let parsed = isJSON ? HCLParser.parseJSON(source, hasTemplates: false) : HCLParser.parseVersion1(source)
+    let parsed =
+      source.looksLikeJSON ? HCLParser.parseJSON(source, hasTemplates: false) : HCLParser.parseVersion1(source)
     var decoder = BodyDecoder(context: EvaluationContext())
     decoder.version1Source = source
     let object = decoder.object(parsed.result, schema: schema)

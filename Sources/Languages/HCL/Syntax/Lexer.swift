@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// Cuts source text into tokens, in one pass over the bytes.
 ///
 /// The text changes its grammar inside quotes, heredocs and interpolations, which nest. A stack of modes on the heap
@@ -44,7 +46,7 @@ struct Lexer {
   static func tokens(of bytes: [UInt8], start: Start, closesQuotes: Bool) -> [Token] {
     var first = SourcePosition.start
     // A byte order mark is no part of the text.
-    if bytes.starts(with: [0xEF, 0xBB, 0xBF]) { first.byte = 3 }
+    first.byte = TextEncoding.byteOrderMarkLength(bytes)
     var lexer = Lexer(bytes, from: first, start: start, closesQuotes: closesQuotes)
     lexer.run()
     return lexer.tokens
@@ -117,9 +119,6 @@ struct Lexer {
     tokens.append(Token(kind: kind, start: start, end: position))
   }
 
-  /// The length of the well-formed UTF-8 sequence at `i`, 0 when there is none.
-  private func sequenceLength(_ i: Int) -> Int { utf8SequenceLength(bytes, i) }
-
   // MARK: Outside of strings
 
   private mutating func normal(_ braces: Int, _ inTemplate: Bool) {
@@ -176,7 +175,7 @@ struct Lexer {
       } else if let end = identifierEnd(at) {
         emit(.identifier, end)
       } else {
-        emit(.stray, at + max(1, sequenceLength(at)))
+        emit(.stray, at + max(1, utf8SequenceLength(bytes, at)))
       }
     }
   }
@@ -258,10 +257,9 @@ struct Lexer {
         guard letter || (later && i > start) else { break }
         i += 1
       } else {
-        let length = sequenceLength(i)
-        guard length > 0, let scalar = decodeScalar(bytes, i, length) else { break }
+        guard let scalar = UTF8.firstScalar(of: bytes[i...]) else { break }
         guard i == start ? scalar.properties.isIDStart : Self.continuesIdentifier(scalar) else { break }
-        i += length
+        i += UTF8.width(scalar)
       }
     }
     return i > start ? i : nil
@@ -358,7 +356,7 @@ struct Lexer {
           if case .bareTemplate = modes[modes.count - 1] { emit(kind, at + 1) } else { emit(.stray, at + 1) }
           return
         }
-        let next = at + 1 < bytes.count ? max(1, sequenceLength(at + 1)) : 0
+        let next = at + 1 < bytes.count ? max(1, utf8SequenceLength(bytes, at + 1)) : 0
         let takesNext = stop == nil && next > 0 && at + 1 + next < bytes.count && bytes[at + 1 + next] == 0x0A
         emit(kind, at + 1 + (takesNext && isInHeredoc ? next : 0))
       }
@@ -376,13 +374,13 @@ struct Lexer {
       case 0x0D where inQuotes && end + 1 < bytes.count && bytes[end + 1] == 0x0A: break scan
       case UInt8(ascii: "\\") where inQuotes:
         guard end + 1 < bytes.count, bytes[end + 1] != 0x0A else { break scan }
-        let length = sequenceLength(end + 1)
+        let length = utf8SequenceLength(bytes, end + 1)
         guard length > 0 else { break scan }
         end += 1 + length
       case _ where b == stop: break scan
       case 0..<0x80: end += 1
       default:
-        let length = sequenceLength(end)
+        let length = utf8SequenceLength(bytes, end)
         guard length > 0 else { break scan }
         end += length
       }
@@ -395,36 +393,5 @@ struct Lexer {
   }
 }
 
-/// The length of the well-formed UTF-8 sequence at `i` (Unicode, table 3-7), 0 when there is none.
-func utf8SequenceLength(_ bytes: [UInt8], _ i: Int) -> Int {
-  let first = bytes[i]
-  if first < 0x80 { return 1 }
-  let length: Int
-  var second: ClosedRange<UInt8> = 0x80...0xBF
-  switch first {
-  case 0xC2...0xDF: length = 2
-  case 0xE0: (length, second) = (3, 0xA0...0xBF)
-  case 0xED: (length, second) = (3, 0x80...0x9F)
-  case 0xE1...0xEF: length = 3
-  case 0xF0: (length, second) = (4, 0x90...0xBF)
-  case 0xF1...0xF3: length = 4
-  case 0xF4: (length, second) = (4, 0x80...0x8F)
-  default: return 0
-  }
-  guard i + length <= bytes.count, second.contains(bytes[i + 1]) else { return 0 }
-  for k in 2..<max(2, length) where bytes[i + k] & 0xC0 != 0x80 { return 0 }
-  return length
-}
-
-/// The scalar of a well-formed sequence.
-func decodeScalar(_ bytes: [UInt8], _ i: Int, _ length: Int) -> Unicode.Scalar? {
-  let b = UInt32(bytes[i])
-  func tail(_ k: Int) -> UInt32 { UInt32(bytes[i + k] & 0x3F) }
-  return switch length {
-  case 1: Unicode.Scalar(b)
-  case 2: Unicode.Scalar((b & 0x1F) << 6 | tail(1))
-  case 3: Unicode.Scalar((b & 0x0F) << 12 | tail(1) << 6 | tail(2))
-  case 4: Unicode.Scalar((b & 0x07) << 18 | tail(1) << 12 | tail(2) << 6 | tail(3))
-  default: nil
-  }
-}
+/// The length of the well-formed UTF-8 sequence at `i`, 0 when there is none.
+func utf8SequenceLength(_ bytes: [UInt8], _ i: Int) -> Int { UTF8.firstScalar(of: bytes[i...]).map(UTF8.width) ?? 0 }

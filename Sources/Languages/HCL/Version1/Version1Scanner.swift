@@ -1,3 +1,5 @@
+internal import BaseEncoding
+
 /// Reads the words, numbers and strings of HCL 1 from a file, and keeps track of the position.
 struct Version1Scanner {
   private let source: SourceFile
@@ -5,7 +7,7 @@ struct Version1Scanner {
 
   init(_ source: SourceFile) {
     self.source = source
-    if source.bytes.starts(with: [0xEF, 0xBB, 0xBF]) { position.byte = 3 }
+    position.byte = TextEncoding.byteOrderMarkLength(source.bytes)
   }
 
   // MARK: Bytes

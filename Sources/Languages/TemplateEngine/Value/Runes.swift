@@ -1,39 +1,21 @@
+internal import BaseEncoding
+
 /// Decoding of UTF-8 one code point at a time with the language's rule for broken input: a byte that does not begin a
 /// well-formed sequence counts as U+FFFD of width one.
 enum Runes {
   static let replacement: UInt32 = 0xFFFD
 
-  /// The code point at `index` and its width in bytes. `index` must be inside `bytes`.
-  static func decode(_ bytes: some RandomAccessCollection<UInt8>, _ start: Int) -> (rune: UInt32, width: Int) {
-    func byte(_ offset: Int) -> UInt8? {
-      let position = start + offset
-      guard position < bytes.count else { return nil }
-      return bytes[bytes.index(bytes.startIndex, offsetBy: position)]
-    }
-    guard let first = byte(0) else { return (replacement, 0) }
-    if first < 0x80 { return (UInt32(first), 1) }
-    func continuation(_ offset: Int, _ range: ClosedRange<UInt8> = 0x80...0xBF) -> UInt32? {
-      guard let value = byte(offset), range.contains(value) else { return nil }
-      return UInt32(value & 0x3F)
-    }
-    switch first {
-    case 0xC2...0xDF:
-      guard let second = continuation(1) else { break }
-      return (UInt32(first & 0x1F) << 6 | second, 2)
-    case 0xE0...0xEF:
-      let range: ClosedRange<UInt8> = first == 0xE0 ? 0xA0...0xBF : first == 0xED ? 0x80...0x9F : 0x80...0xBF
-      guard let second = continuation(1, range), let third = continuation(2) else { break }
-      return (UInt32(first & 0x0F) << 12 | second << 6 | third, 3)
-    case 0xF0...0xF4:
-      let range: ClosedRange<UInt8> = first == 0xF0 ? 0x90...0xBF : first == 0xF4 ? 0x80...0x8F : 0x80...0xBF
-      guard let second = continuation(1, range), let third = continuation(2), let fourth = continuation(3) else {
-        break
-      }
-      return (UInt32(first & 0x07) << 18 | second << 12 | third << 6 | fourth, 4)
-    default:
-      break
-    }
-    return (replacement, 1)
+  /// The code point at `start` and its width in bytes, which is 0 at the end.
+  static func decode(_ bytes: [UInt8], _ start: Int) -> (rune: UInt32, width: Int) { decode(bytes[...], start) }
+
+  /// - Parameter start: counts from the slice's first byte.
+  static func decode(_ bytes: ArraySlice<UInt8>, _ start: Int) -> (rune: UInt32, width: Int) {
+    guard start < bytes.count else { return (replacement, 0) }
+    let index: Int = bytes.startIndex + start
+    if bytes[index] < 0x80 { return (UInt32(bytes[index]), 1) }
+
+    guard let scalar = UTF8.firstScalar(of: bytes[index...]) else { return (replacement, 1) }
+    return (scalar.value, UTF8.width(scalar))
   }
 
   /// The width of the code point that ends just before `end`.
@@ -41,7 +23,7 @@ enum Runes {
     guard end > 0 else { return 0 }
     var width = 1
     while width <= 4, width <= end {
-      if bytes[end - width] & 0xC0 != 0x80 {
+      if !UTF8.isContinuation(bytes[end - width]) {
         return decode(bytes[..<end], end - width).width == width ? width : 1
       }
       width += 1
@@ -51,28 +33,13 @@ enum Runes {
 
   /// Whether `rune` may be encoded: a code point that is not a surrogate.
   static func isValid(_ rune: UInt32) -> Bool {
-    rune < 0xD800 || (rune > 0xDFFF && rune <= 0x10FFFF)
+    Unicode.Scalar(rune) != nil
   }
 
   /// Appends the encoding of `rune`, of U+FFFD when it is not a valid code point.
   static func append(_ rune: UInt32, to bytes: inout [UInt8]) {
-    guard isValid(rune) else { return append(replacement, to: &bytes) }
-    switch rune {
-    case ..<0x80:
-      bytes.append(UInt8(rune))
-    case ..<0x800:
-      bytes.append(UInt8(0xC0 | rune >> 6))
-      bytes.append(UInt8(0x80 | rune & 0x3F))
-    case ..<0x10000:
-      bytes.append(UInt8(0xE0 | rune >> 12))
-      bytes.append(UInt8(0x80 | rune >> 6 & 0x3F))
-      bytes.append(UInt8(0x80 | rune & 0x3F))
-    default:
-      bytes.append(UInt8(0xF0 | rune >> 18))
-      bytes.append(UInt8(0x80 | rune >> 12 & 0x3F))
-      bytes.append(UInt8(0x80 | rune >> 6 & 0x3F))
-      bytes.append(UInt8(0x80 | rune & 0x3F))
-    }
+    if rune < 0x80 { return bytes.append(UInt8(rune)) }
+    bytes += (Unicode.Scalar(rune) ?? "\u{FFFD}").utf8
   }
 
   /// All code points, broken bytes as U+FFFD.
@@ -155,8 +122,6 @@ enum Runes {
     default: return Unicode.Scalar(rune)?.properties.isWhitespace ?? false
     }
   }
-
-  /// An upper-case letter.
 
   /// A lower-case letter.
   static func isLower(_ rune: UInt32) -> Bool { category(rune) == .lowercaseLetter }
