@@ -7,7 +7,7 @@ public enum AWSProfile {
     var settings: [String: String] = [:]
     var isInside: Bool = false
     for line in text.split(whereSeparator: \.isNewline) {
-      let line: String = trimmed(line.drop { $0 == "\u{FEFF}" })
+      let line: String = trimmed(line)
       if line.hasPrefix("[") {
         let words: [Substring] = line.dropFirst().prefix { $0 != "]" }.split(whereSeparator: \.isWhitespace)
         isInside = [name, "profile " + name].contains(words.joined(separator: " "))

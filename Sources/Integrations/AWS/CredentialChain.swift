@@ -71,8 +71,12 @@ struct CredentialChain: Sendable {
     ]
     var settings: [String: String] = [:]
     for path in paths {
-      guard let text = try? Files.readText(path, limit: 1 << 20) else { continue }
-      settings.merge(AWSProfile.settings(of: name ?? "default", in: text)) { $1 }
+      guard let bytes = try? Files.read(path, limit: 1 << 20) else { continue }
+      do throws(TextFile.EncodingError) {
+        settings.merge(AWSProfile.settings(of: name ?? "default", in: try TextFile.decode(bytes))) { $1 }
+      } catch {
+        throw AWSError("cannot read \(path): \(error)")
+      }
     }
     if let name, settings.isEmpty {
       throw AWSError("the AWS profile \"\(name)\" is in neither \(paths[0]) nor \(paths[1])")
@@ -130,7 +134,7 @@ struct CredentialChain: Sendable {
 
   private static func token(in file: String) throws(AWSError) -> String {
     do {
-      return AWSProfile.trimmed(try Files.readText(file, limit: 1 << 20)[...])
+      return AWSProfile.trimmed(try TextFile.decode(Files.read(file, limit: 1 << 20))[...])
     } catch {
       throw AWSError("cannot read the token for AWS: \(error)")
     }

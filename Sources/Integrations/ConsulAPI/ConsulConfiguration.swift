@@ -101,8 +101,8 @@ public struct ConsulConfiguration: Record {
     usesTLS = ["1", "t", "true"].contains(variable("HTTP_SSL")?.lowercased())
     verifiesTLS = !["0", "f", "false"].contains(variable("HTTP_SSL_VERIFY")?.lowercased())
     guard let path = variable("HTTP_TOKEN_FILE") else { return }
-    do throws(SystemError) {
-      token = String(decoding: try Files.read(path), as: UTF8.self).filter { !$0.isWhitespace }
+    do {
+      token = try TextFile.decode(Files.read(path)).filter { !$0.isWhitespace }
     } catch {
       throw ConsulError("CONSUL_HTTP_TOKEN_FILE: \(error)")
     }

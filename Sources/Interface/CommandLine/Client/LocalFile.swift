@@ -1,3 +1,4 @@
+internal import Codec
 internal import Glibc
 internal import Linux
 
@@ -19,9 +20,17 @@ enum LocalFile {
       if path == "-" { return try FileDescriptor.duplicate(of: 0).readAll(limit: limit) }
       return try Files.read(path, limit: limit)
     } catch {
-      throw CommandFailure("Error reading \(path == "-" ? "standard input" : path): \(error)")
+      throw CommandFailure("Error reading \(name(of: path)): \(error)")
     }
   }
+
+  /// Like `read`, for a file that must be UTF-8.
+  static func text(_ path: String, limit: Int = 64 << 20) throws(CommandFailure) -> String {
+    let bytes: [UInt8] = try read(path, limit: limit)
+    return try CommandFailure.wrapping("Error reading \(name(of: path))") { try TextFile.decode(bytes) }
+  }
+
+  private static func name(of path: String) -> String { path == "-" ? "standard input" : path }
 
   static func isFolder(_ path: String) throws(CommandFailure) -> Bool {
     try CommandFailure.wrapping("Error reading \(path)") { try FileStatus.of(path).kind == .directory }

@@ -26,7 +26,7 @@ extension StandardFunctions {
         let bytes = try files.contents(of: path)
         try room.check(bytes: bytes.count)
         guard let text = String(validating: bytes, as: UTF8.self) else {
-          throw FunctionFailure("the file \"\(path)\" is no UTF-8 text", argument: 0)
+          throw FunctionFailure("the file \"\(path)\" is no UTF-8 text; save it as UTF-8", argument: 0)
         }
         return .string(text)
       },

@@ -1,3 +1,4 @@
+internal import Codec
 internal import Linux
 internal import Log
 
@@ -26,7 +27,13 @@ struct BootstrapReset: Sendable {
       remove()
       return 0
     }
-    return UInt64(String(decoding: bytes, as: UTF8.self).filter { !$0.isWhitespace }) ?? 0
+
+    do {
+      return UInt64(try TextFile.decode(bytes).filter { !$0.isWhitespace }) ?? 0
+    } catch {
+      logger.warn("failed to read the bootstrap reset file", ["path": path, "error": "\(error)"])
+      return 0
+    }
   }
 
   func remove() {

@@ -17,13 +17,21 @@ import Testing
       "sep=;\n\"rate\";\"name\"\n\"0.1\";\"Zoë\"\n\"007\";\"\"\n", "NAME | Rate\nZoë | 0.1\n | 007\n",
       "Sweep of May,,,\n,,,\n,rate,name,\n,0.1,Zoë,\n,,,\n\n,007,,\n,,,\n",
     ]
-    var files: [[UInt8]] = texts.map { Array($0.utf8) }
-    files.append(texts[0].unicodeScalars.map { UInt8($0.value) })
+    return texts.map { Array($0.utf8) }
+  }
 
-    let units: [UInt16] = Array("\u{FEFF}rate\tname\r\n0.1\tZoë\r\n007\t\r\n".utf16)
-    files.append(units.map(\.littleEndian).withUnsafeBytes { Array($0) })
-    files.append(units.map(\.bigEndian).withUnsafeBytes { Array($0) })
-    return files
+  @Test func anotherEncodingIsNamedAndNotGuessed() {
+    let text = "rate,name\r\n0.1,Zoë\r\n"
+    let files: [(bytes: [UInt8], cause: String)] = [
+      (text.unicodeScalars.map { UInt8($0.value) }, "line 2 is not valid UTF-8"),
+      (("\u{FEFF}" + text).utf16.map(\.littleEndian).withUnsafeBytes { Array($0) }, "UTF-16"),
+      (text.utf16.map(\.bigEndian).withUnsafeBytes { Array($0) }, "UTF-16"),
+    ]
+    for (bytes, cause) in files {
+      let error = #expect(throws: CommandFailure.self) { try read(bytes) }
+      let message: String = error.map { "\($0)" } ?? ""
+      #expect(message.contains(cause) && message.contains("CSV UTF-8"), "\(message)")
+    }
   }
 
   @Test(arguments: savedFiles)

@@ -142,14 +142,14 @@ import Testing
     #expect(blind.status == 0 && blind.errors.isEmpty, "\(blind)")
   }
 
-  @Test func aBinaryValueIsWarnedOf() async throws {
+  @Test func aBinaryValueIsRefused() async throws {
     let folder = try TemporaryFolder()
     let path = "\(folder.path)/keystore"
     let command = ["var", "put", "app/db", "user=you", "a key=@\(path)"]
 
     try Files.replace(path, with: [0xFE, 0xED], permissions: 0o600)
     let (binary, _) = try await FakeAgent.run(command, answers)
-    #expect(binary.status == 0 && binary.errors.contains(#""a key" is not UTF-8 text"#), "\(binary)")
+    #expect(binary.status == 1 && binary.errors.contains(#""a key" is not UTF-8 text"#), "\(binary)")
 
     try Files.replace(path, with: Array("grün".utf8), permissions: 0o600)
     let (text, _) = try await FakeAgent.run(command, answers)

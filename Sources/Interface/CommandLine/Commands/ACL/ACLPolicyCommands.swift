@@ -24,8 +24,7 @@ let aclPolicyApply = Command(
   }
   var policy = ACLPolicy()
   (policy.name, policy.description) = (name, invocation.parsed.value("description") ?? "")
-  let bytes: [UInt8] = try LocalFile.read(path)
-  policy.rules = try CommandFailure.wrapping("Error reading \(path)") { try TextFile.decode(bytes) }
+  policy.rules = try LocalFile.text(path)
   var job = JobACL()
   (job.namespace, job.jobID, job.group, job.task) = (values[0], values[1], values[2], values[3])
   if !job.namespace.isEmpty { policy.jobACL = job }

@@ -23,7 +23,7 @@ let aclBootstrap = Command(
   try invocation.expectArguments(0...1)
   var body = JSONObject()
   if let path = invocation.arguments.first {
-    let secret: String = try TextFile.decode(try LocalFile.read(path)).filter { !$0.isWhitespace }
+    let secret: String = try LocalFile.text(path).filter { !$0.isWhitespace }
     guard Identifier(secret)?.isNone == false else { throw CommandFailure("\(path) must hold a UUID and nothing else") }
     body["BootstrapSecret"] = .string(secret)
   }
@@ -52,7 +52,7 @@ let aclTokenCreate = Command(
     throw UsageError("-accessor and one file with the secret ID, or \"-\" for standard input, go together")
   }
   guard let accessor else { return try printToken(try invocation.client.put("/v1/acl/token", body: token), invocation) }
-  let secret: String = String(decoding: try LocalFile.read(invocation.arguments[0]), as: UTF8.self)
+  let secret: String = try LocalFile.text(invocation.arguments[0])
   guard let accessorID = Identifier(accessor), let secretID = Identifier(secret.filter { !$0.isWhitespace }),
     !accessorID.isNone, !secretID.isNone
   else { throw UsageError("the accessor ID and the secret ID must be UUIDs") }

@@ -31,7 +31,7 @@ private let setupConsul = Command(
   let setup = ConsulSetup(
     client: try ConsulClient(configuration), terminal: invocation.terminal,
     keysURL: invocation.parsed.value("jwks-url") ?? ConsulSetup.defaultKeysURL,
-    keysCA: try invocation.parsed.value("jwks-ca-file").map { try Files.readText($0) },
+    keysCA: try invocation.parsed.value("jwks-ca-file").map { try LocalFile.text($0) },
     namespace: invocation.parsed.value("job-namespace") ?? "default")
   let destroys = invocation.has("destroy")
   let question =

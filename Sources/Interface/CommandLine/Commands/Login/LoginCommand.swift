@@ -66,7 +66,7 @@ private func logInByJWT(_ method: String, _ client: APIClient, _ invocation: Inv
   let path: String? = given == "-" ? given : given.hasPrefix("@") ? String(given.dropFirst()) : nil
   var request = LoginRequest()
   request.authMethodName = method
-  request.loginToken = try path.map { try TextFile.decode(try LocalFile.read($0, limit: 1 << 20)) } ?? given
+  request.loginToken = try path.map { try LocalFile.text($0, limit: 1 << 20) } ?? given
   request.loginToken.removeAll(where: \.isWhitespace)
   return try client.put("/v1/acl/login", body: request)
 }

@@ -59,7 +59,7 @@ struct DebugNeighbour {
     var found: [DebugNeighbour] = []
     if let address = value("consul-http-addr") {
       var headers: HTTPHeaders = [:]
-      let token: String? = try value("consul-token") ?? value("consul-token-file").map { try Files.readText($0) }
+      let token: String? = try value("consul-token") ?? value("consul-token-file").map { try LocalFile.text($0) }
       headers["X-Consul-Token"] = token?.filter { !$0.isWhitespace }
       headers["Authorization"] = value("consul-auth").map { "Basic " + Blob(Array($0.utf8)).base64 }
       let paths: [String: String] = [

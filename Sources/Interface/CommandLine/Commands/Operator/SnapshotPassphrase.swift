@@ -18,12 +18,7 @@ struct SnapshotPassphrase: Sendable {
       self.text = text
       return
     }
-    let lines: [Substring]
-    do {
-      lines = try TextFile.decode(try LocalFile.read(path, limit: 4096)).split(whereSeparator: \.isNewline)
-    } catch let error as TextFile.EncodingError {
-      throw CommandFailure("Error reading \(path): \(error)")
-    }
+    let lines: [Substring] = try LocalFile.text(path, limit: 4096).split(whereSeparator: \.isNewline)
     guard lines.count == 1 else { throw CommandFailure("\(path) must hold the passphrase in one line") }
     text = String(lines[0])
   }

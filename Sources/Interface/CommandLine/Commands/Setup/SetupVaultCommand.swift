@@ -61,7 +61,7 @@ private struct VaultSetup {
     var configuration: VaultConfiguration = VaultConfiguration { invocation.environment[$0] }
     if variable("ADDR").isEmpty { configuration.address = "https://127.0.0.1:8200" }
     // `vault login` leaves its token there.
-    let saved = invocation.environment["HOME"].flatMap { try? Files.readText($0 + "/.vault-token") } ?? ""
+    let saved = invocation.environment["HOME"].flatMap { try? LocalFile.text($0 + "/.vault-token") } ?? ""
     token = (variable("TOKEN").isEmpty ? saved : variable("TOKEN")).filter { !$0.isWhitespace }
     guard !token.isEmpty else {
       throw CommandFailure("no Vault token: set VAULT_TOKEN to one that may manage auth methods and policies")
@@ -139,12 +139,11 @@ private struct VaultSetup {
   }
 
   private func authority(at path: String) throws -> String {
-    let text = try Files.readText(path)
+    let text = try LocalFile.text(path)
     guard text.contains("-----BEGIN CERTIFICATE-----") else {
       throw CommandFailure("\(path) has no PEM certificate: -jwks-ca-file takes the CA's certificate")
     }
-    // A byte order mark would keep Vault from finding the first certificate.
-    return String(text.unicodeScalars.filter { $0 != "\u{FEFF}" })
+    return text
   }
 
   @discardableResult private func send(_ method: HTTPMethod, _ path: String, _ body: JSONObject? = nil) throws

@@ -108,7 +108,7 @@ let variablePut = Command(
   let path = variable.path
   let namespace = invocation.namespace(or: variable.namespace)
   for argument in rest {
-    for (key, value) in try items(in: argument, invocation.terminal) { variable.items[key] = value }
+    for (key, value) in try items(in: argument) { variable.items[key] = value }
   }
   guard !variable.items.isEmpty else { throw UsageError("give at least one key=value") }
   var query: [String: String] = [:]
@@ -145,12 +145,13 @@ let variablePut = Command(
 }
 
 /// What one argument of `var put` sets: `key=value`, or a file with a JSON object of texts.
-private func items(in argument: String, _ terminal: Terminal) throws -> [(key: String, value: String)] {
+private func items(in argument: String) throws -> [(key: String, value: String)] {
   func contents(_ word: String) throws -> [UInt8]? {
     word == "-" || word.hasPrefix("@") ? try LocalFile.read(word == "-" ? word : String(word.dropFirst())) : nil
   }
   if !argument.contains("="), let bytes = try contents(argument) {
-    guard let object = (try? JSON.decode(JSONValue.self, from: bytes))?.objectValue else {
+    let text: String = try CommandFailure.wrapping("Error reading \(argument)") { try TextFile.decode(bytes) }
+    guard let object = (try? JSON.decode(JSONValue.self, from: Array(text.utf8)))?.objectValue else {
       throw CommandFailure("\(argument) is no JSON object: a specification must come before the items")
     }
     return try object.members.map { member in
@@ -165,12 +166,12 @@ private func items(in argument: String, _ terminal: Terminal) throws -> [(key: S
     guard let bytes = try contents(value) else { return (key, literal) }
 
     // Items travel as JSON strings, which cannot hold other bytes.
-    if String(validating: bytes, as: UTF8.self) == nil {
-      terminal.printError(
-        "Warning: the value of \"\(key)\" is not UTF-8 text, so its other bytes are stored as U+FFFD. "
+    guard let text = String(validating: bytes, as: UTF8.self) else {
+      throw CommandFailure(
+        "the value of \"\(key)\" is not UTF-8 text: save it as UTF-8. "
           + "Store a binary file in base 64, and read it with the template function base64Decode")
     }
-    return (key, String(decoding: bytes, as: UTF8.self))
+    return (key, text)
   }
 }
 

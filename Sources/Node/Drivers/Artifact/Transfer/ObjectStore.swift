@@ -1,4 +1,5 @@
 internal import AWS
+internal import Codec
 internal import HTTP
 internal import Linux
 
@@ -143,7 +144,11 @@ struct ObjectStore {
         "\(context.what): aws_profile needs AWS_SHARED_CREDENTIALS_FILE in the agent's environment and in "
           + "client.artifact.set_environment_variables")
     }
-    let text = try context.system { () throws(SystemError) in try Files.readText(path, limit: 1 << 20) }
+    let bytes = try context.system { () throws(SystemError) in try Files.read(path, limit: 1 << 20) }
+    let text: String
+    do { text = try TextFile.decode(bytes) } catch {
+      throw ArtifactError(.invalid, "\(context.what): \(path): \(error)")
+    }
     let settings: [String: String] = AWSProfile.settings(of: name, in: text)
     guard !settings.isEmpty else {
       throw ArtifactError(.invalid, "\(context.what): \(path) has no profile \"\(name)\"")

@@ -1,3 +1,4 @@
+internal import BaseEncoding
 internal import Codec
 internal import HCL
 internal import Model
@@ -30,12 +31,7 @@ struct SweepFile {
     self.name = name
     self.parameters = parameters
 
-    guard let text = SpreadsheetText(file) else { throw CommandFailure("\(name) is not text; save it as CSV") }
-    if text.isAssumedWindows1252 {
-      warnings.append("\(name) is not UTF-8 and was read as Windows-1252; if that is wrong, save it as \"CSV UTF-8\"")
-    }
-
-    var table: Table = try findTable(in: text.bytes)
+    var table: Table = try findTable(in: Array(text(of: file).utf8))
     let columns: [String?] = try columns(of: table.header, common: common)
 
     while let record = try nextRecord(of: &table) {
@@ -47,6 +43,21 @@ struct SweepFile {
     }
     if rows.isEmpty { throw CommandFailure("\(name) has no rows below its header") }
     warnOfDecimalCommas()
+  }
+
+  private func text(of file: [UInt8]) throws(CommandFailure) -> String {
+    // A workbook has zero bytes. So has UTF-16, which gets its own message.
+    if file.contains(0), TextEncoding.wideEncodingProblem(file) == nil {
+      throw CommandFailure("\(name) is not text; save it as CSV in UTF-8")
+    }
+
+    // Excel for Mac ends lines with a carriage return alone.
+    let lines: [UInt8] = file.contains(UInt8(ascii: "\n")) ? file : file.replacing("\r".utf8, with: "\n".utf8)
+    do throws(TextFile.EncodingError) {
+      return try TextFile.decode(lines)
+    } catch {
+      throw CommandFailure("Error reading \(name): \(error) (in a spreadsheet, as \"CSV UTF-8\")")
+    }
   }
 
   // MARK: The header
