@@ -2,6 +2,7 @@ internal import Codec
 internal import Glibc
 internal import Linux
 internal import Locks
+internal import Supervisor
 
 /// Where the logs of one allocation are, and what is stored about forwarding them. All sinks share it. Blocks.
 ///
@@ -135,10 +136,10 @@ final class SourceFiles: Sendable {
 
     for (index, stream) in source.streams.enumerated() {
       let cursor = stored?[index] ?? Cursor()
-      for file in try StreamReader.list(stream, in: folder) where file.number >= cursor.file {
-        names.append(stream.prefix + String(file.number))
-        bytes += file.number == cursor.file ? max(file.size - cursor.offset, 0) : file.size
-      }
+      var log = try RotatedLog(prefix: stream.prefix, in: folder)
+      log.dropFiles(before: cursor.file)
+      names += log.files.map { log.name(of: $0.number) }
+      bytes += log.size - log.position(file: cursor.file, offset: cursor.offset)
     }
     return (names, bytes)
   }

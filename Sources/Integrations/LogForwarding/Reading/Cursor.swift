@@ -1,7 +1,7 @@
 /// How far a sink has got in one stream.
 struct Cursor: Equatable, Sendable {
   /// The number of the log file.
-  var file: Int64 = 0
+  var file: Int = 0
   var offset: Int64 = 0
   /// The bytes of the stream before this place, in all files.
   var position: Int64 = 0
@@ -12,7 +12,7 @@ struct Cursor: Equatable, Sendable {
 
   /// Of a fixed size, so that one write replaces the stored ones.
   static func encode(_ cursors: [Cursor]) -> [UInt8] {
-    cursors.flatMap { [$0.file, $0.offset, $0.position, $0.time] }.flatMap { number in
+    cursors.flatMap { [Int64($0.file), $0.offset, $0.position, $0.time] }.flatMap { number in
       withUnsafeBytes(of: number.littleEndian, Array.init)
     }
   }
@@ -25,7 +25,7 @@ struct Cursor: Equatable, Sendable {
     }
     guard numbers.allSatisfy({ (0...Int64.max / 2).contains($0) }) else { return nil }
     return stride(from: 0, to: numbers.count, by: 4).map {
-      Cursor(file: numbers[$0], offset: numbers[$0 + 1], position: numbers[$0 + 2], time: numbers[$0 + 3])
+      Cursor(file: Int(numbers[$0]), offset: numbers[$0 + 1], position: numbers[$0 + 2], time: numbers[$0 + 3])
     }
   }
 }

@@ -7,8 +7,8 @@ struct StreamReader {
   /// The size at which the files are rotated.
   let fileBytes: Int64
   private(set) var cursor: Cursor
-  /// The sizes of the files from the cursor's on, at the last look.
-  private var files: [(number: Int64, size: Int64)] = []
+  /// The files from the cursor's on, at the last look.
+  private var log: RotatedLog
   /// The stream's length when it last grew, and the monotonic time of that.
   private var growth: (end: Int64, time: Int64) = (-1, 0)
 
@@ -17,10 +17,11 @@ struct StreamReader {
 
   init(_ name: StreamName, fileBytes: Int64, cursor: Cursor) {
     (self.name, self.fileBytes, self.cursor) = (name, fileBytes, cursor)
+    log = RotatedLog(prefix: name.prefix)
   }
 
   /// The bytes after the cursor, at the last look.
-  var pendingBytes: Int64 { max(files.reduce(0) { $0 + $1.size } - cursor.offset, 0) }
+  var pendingBytes: Int64 { max(log.size - cursor.offset, 0) }
   /// When the stream was last seen to grow, on the monotonic clock.
   var lastGrowth: Int64 { growth.time }
 
@@ -29,25 +30,25 @@ struct StreamReader {
   mutating func look(in folder: borrowing FileDescriptor, now: Int64) throws(SystemError) -> Int64 {
     var skipped: Int64 = 0
     // Listing costs a call for every file of the allocation, and most looks find the same single file.
-    if files.count == 1, let status = try? folder.status(of: fileName(cursor.file)),
-      !folder.has(fileName(cursor.file + 1))
+    if log.files.count == 1, let status = try? folder.status(of: log.name(of: cursor.file)),
+      !folder.has(log.name(of: cursor.file + 1))
     {
-      files[0].size = Int64(clamping: status.size)
+      log.files[0].size = Int64(clamping: status.size)
     } else {
-      let all = try Self.list(name, in: folder)
+      log = try RotatedLog(prefix: name.prefix, in: folder)
 
       // The supervisor continues in the newest file that it finds. So if the cursor's file was deleted, by an operator or by
       // a crash of the host, new output gets lower numbers. Sending a file again is better than never seeing that output.
-      if let oldest = all.first, all.allSatisfy({ $0.number < cursor.file }) {
-        let position = LogFiles.position(of: fileName(oldest.number), in: folder) ?? 0
+      if let oldest = log.files.first, log.files.allSatisfy({ $0.number < cursor.file }) {
+        let position = LogFiles.position(of: log.name(of: oldest.number), in: folder) ?? 0
         cursor = Cursor(file: oldest.number, offset: 0, position: position, time: cursor.time)
       }
 
-      files = all.filter { $0.number >= cursor.file }
-      if let oldest = files.first, oldest.number > cursor.file { skipped = skip(to: oldest.number, in: folder) }
+      log.dropFiles(before: cursor.file)
+      if let oldest = log.files.first, oldest.number > cursor.file { skipped = skip(to: oldest.number, in: folder) }
     }
     // A crash of the host can take the end of a file with it. A deleted file comes back empty when its task restarts.
-    let size = files.first?.size ?? 0
+    let size = log.files.first?.size ?? 0
     if size < cursor.offset {
       cursor.position = max(cursor.position - (cursor.offset - size), 0)
       cursor.offset = size
@@ -75,10 +76,11 @@ struct StreamReader {
     let wanted: Int = Int(min(pendingBytes, Int64(max(maxBytes, splitter.maxLineBytes + 2))))
     var bytes: [UInt8] = []
     var written: Int64 = 0
-    for (index, entry) in files.enumerated() where bytes.count < wanted {
+    for (index, entry) in log.files.enumerated() where bytes.count < wanted {
       let offset: Int64 = index == 0 ? cursor.offset : 0
       let count: Int = Int(min(entry.size - offset, Int64(wanted - bytes.count)))
-      let file = try folder.open(beneath: fileName(entry.number), [.readOnly, .nonBlocking, .noControllingTerminal])
+      let file = try folder.open(
+        beneath: log.name(of: entry.number), [.readOnly, .nonBlocking, .noControllingTerminal])
       let piece: [UInt8] = try file.read(upTo: count, at: offset)
       bytes += piece
       written = try file.status().modifiedNanoseconds
@@ -98,31 +100,20 @@ struct StreamReader {
     return lines
   }
 
-  /// The supervisor's files of a stream, by rising number.
-  static func list(_ name: StreamName, in folder: borrowing FileDescriptor) throws(SystemError)
-    -> [(number: Int64, size: Int64)]
-  {
-    try LogFiles.sizes(in: folder, prefix: name.prefix).compactMap { file, size in
-      let digits: String = String(decoding: file.utf8.dropFirst(name.prefix.utf8.count), as: UTF8.self)
-      return Int64(digits).flatMap { $0 < 1 << 60 ? (number: $0, size: size) : nil }
-    }.sorted { $0.number < $1.number }
-  }
-
-  private func fileName(_ number: Int64) -> String { name.prefix + String(number) }
-
   private mutating func advance(by count: Int64) {
     cursor.position += count
     cursor.offset += count
-    while files.count > 1, cursor.offset >= files[0].size {
-      cursor.offset -= files.removeFirst().size
-      cursor.file = files[0].number
-    }
+
+    guard let place = log.place(at: cursor.offset) else { return }
+    cursor.file = place.file
+    cursor.offset = place.offset
+    log.dropFiles(before: place.file)
   }
 
   /// Files without a recorded position count as full.
-  private mutating func skip(to number: Int64, in folder: borrowing FileDescriptor) -> Int64 {
-    let estimate: Int64 = min(number - cursor.file, 1 << 20) * min(max(fileBytes, 0), 1 << 36) - cursor.offset
-    let recorded: Int64? = LogFiles.position(of: fileName(number), in: folder)
+  private mutating func skip(to number: Int, in folder: borrowing FileDescriptor) -> Int64 {
+    let estimate: Int64 = Int64(min(number - cursor.file, 1 << 20)) * min(max(fileBytes, 0), 1 << 36) - cursor.offset
+    let recorded: Int64? = LogFiles.position(of: log.name(of: number), in: folder)
     let skipped: Int64 = max(recorded.map { $0 - cursor.position } ?? estimate, 0)
     cursor = Cursor(file: number, offset: 0, position: recorded ?? cursor.position + skipped, time: cursor.time)
     return skipped

@@ -58,15 +58,20 @@ public struct AllocationFiles: Sendable {
   }
 
   /// The sizes of the supervisor's log files whose names begin with `prefix`; a task's own files are left out.
-  func logSizes(prefix: String) async throws(ClientError) -> [String: Int64] {
+  func log(of task: String, _ kind: LogKind) async throws(ClientError) -> RotatedLog {
     let (directory, path) = (directory, "alloc/logs")
-    return try await BlockingPool.node.run { () throws(ClientError) in
-      let folder = try Self.open(path, beneath: directory, [.readOnly, .directory])
-      do throws(SystemError) {
-        return try LogFiles.sizes(in: folder, prefix: prefix)
-      } catch {
-        throw Self.error(error, path)
+    let prefix: String = "\(task).\(kind.rawValue)."
+    do throws(ClientError) {
+      return try await BlockingPool.node.run { () throws(ClientError) in
+        let folder = try Self.open(path, beneath: directory, [.readOnly, .directory])
+        do throws(SystemError) { return try RotatedLog(prefix: prefix, in: folder) } catch {
+          throw Self.error(error, path)
+        }
       }
+    } catch {
+      // The allocation has not begun yet: it has no log so far.
+      if error.code == .notFound { return RotatedLog(prefix: prefix) }
+      throw error
     }
   }
 

@@ -1,5 +1,6 @@
 internal import Codec
 public import Model
+internal import Supervisor
 
 /// Which of a task's outputs.
 public enum LogKind: String, Sendable, CaseIterable {
@@ -14,7 +15,10 @@ public struct LogReader: Sendable {
   static let gapEvent: String = "file deleted"
 
   private let files: AllocationFiles
-  private let prefix: String
+  private let task: String
+  private let kind: LogKind
+  /// The last listing.
+  private var log: RotatedLog
   private let follows: Bool
   private let mayGrow: @Sendable () async -> Bool
   private var index: Int
@@ -35,55 +39,35 @@ public struct LogReader: Sendable {
     mayGrow: @escaping @Sendable () async -> Bool
   ) async throws(ClientError) -> LogReader {
     guard offset >= 0 else { throw ClientError(.invalid, "offset must not be negative") }
-    let prefix = "\(task).\(kind.rawValue)."
-    let all = try await sizes(files, prefix).filter { $0.index >= firstFile ?? 0 }
-    var reader = LogReader(
-      files: files, prefix: prefix, follows: follows, mayGrow: mayGrow, index: all.first?.index ?? firstFile ?? 0,
-      offset: 0)
-    let total = all.reduce(0) { $0 + $1.size }
-    var rest = fromEnd ? max(total - offset, 0) : offset
-    if let firstFile, !fromEnd, reader.index != firstFile {
-      rest = 0
-      reader.isAfterGap = true
+    var log: RotatedLog = try await files.log(of: task, kind)
+    log.dropFiles(before: firstFile ?? 0)
+
+    var start: Int64 = fromEnd ? max(log.size - offset, 0) : min(offset, log.size)
+    var isAfterGap = false
+    if let firstFile, !fromEnd, let oldest = log.files.first, oldest.number != firstFile {
+      start = 0
+      isAfterGap = true
     }
-    if !follows { reader.left = max(total - rest, 0) }
-    for (position, file) in all.enumerated() {
-      reader.index = file.index
-      reader.offset = min(rest, file.size)
-      // Exactly at a border the next file is meant, unless there is none.
-      if rest < file.size || position == all.count - 1 { break }
-      rest -= file.size
-    }
+
+    let place = log.place(at: start) ?? (file: firstFile ?? 0, offset: 0)
+    var reader = LogReader(files, task: task, kind: kind, log: log, at: place, follows: follows, mayGrow: mayGrow)
+    reader.isAfterGap = isAfterGap
+    if !follows { reader.left = log.size - start }
     return reader
   }
 
   private init(
-    files: AllocationFiles, prefix: String, follows: Bool, mayGrow: @escaping @Sendable () async -> Bool, index: Int,
-    offset: Int64
+    _ files: AllocationFiles, task: String, kind: LogKind, log: RotatedLog, at place: (file: Int, offset: Int64),
+    follows: Bool, mayGrow: @escaping @Sendable () async -> Bool
   ) {
     self.files = files
-    self.prefix = prefix
+    self.task = task
+    self.kind = kind
+    self.log = log
     self.follows = follows
     self.mayGrow = mayGrow
-    self.index = index
-    self.offset = offset
-  }
-
-  /// The log's files by number, ascending.
-  static func sizes(
-    _ files: AllocationFiles, _ prefix: String
-  ) async throws(ClientError) -> [(index: Int, size: Int64)] {
-    let sizes: [String: Int64]
-    do throws(ClientError) {
-      sizes = try await files.logSizes(prefix: prefix)
-    } catch {
-      // The allocation has not begun yet: it has no log so far.
-      if error.code == .notFound { return [] }
-      throw error
-    }
-    return sizes.compactMap { name, size in
-      Int(String(decoding: name.utf8.dropFirst(prefix.utf8.count), as: UTF8.self)).map { (index: $0, size: size) }
-    }.sorted { $0.index < $1.index }
+    index = place.file
+    offset = place.offset
   }
 
   /// The next piece; waits for one when following. Nil at the end. Cancel the task to stop waiting.
@@ -93,11 +77,12 @@ public struct LogReader: Sendable {
       // Asked before reading: what is written until the task ends is read in any case.
       let mayGrow = follows ? await mayGrow() : false
       if let frame = try await piece() { return frame }
-      if let newer = try await Self.sizes(files, prefix).first(where: { $0.index > index }) {
+      log = try await files.log(of: task, kind)
+      if let newer = log.files.first(where: { $0.number > index }) {
         // The rotation has moved on; the older file may have got its last bytes between the two looks.
         if let frame = try await piece() { return frame }
         if isFileGone { isAfterGap = true }
-        index = newer.index
+        index = newer.number
         offset = 0
         continue
       }
@@ -108,7 +93,7 @@ public struct LogReader: Sendable {
   }
 
   private mutating func piece() async throws -> StreamFrame? {
-    let name = prefix + String(index)
+    let name = log.name(of: index)
     let bytes: [UInt8]
     do throws(ClientError) {
       bytes = try await files.read(

@@ -25,7 +25,7 @@ public struct LogSearch: Sendable {
     let log: TimedLog = try await TimedLog(files, task: task, kind: kind)
     var start: TimedLog.Start = .init(position: 0)
     if let resumed = query.start {
-      start.position = log.position(file: resumed.file, offset: resumed.offset)
+      start.position = log.rotated.position(file: resumed.file, offset: resumed.offset)
     } else if let since = query.since {
       start = await log.start(since: since)
     }
@@ -50,14 +50,14 @@ public struct LogSearch: Sendable {
 
     var window: Int64 = firstTailBytes
     while true {
-      let isWhole: Bool = window >= log.size - earliest.position
-      let start: TimedLog.Start = isWhole ? earliest : .init(position: log.size - window, isInLine: true)
+      let isWhole: Bool = window >= log.rotated.size - earliest.position
+      let start: TimedLog.Start = isWhole ? earliest : .init(position: log.rotated.size - window, isInLine: true)
       var search: LogSearch = try await LogSearch(log, from: start, skipping: .max, counting) { false }
       while try await search.next() != nil {}
 
       let found: Int = search.filter.matchCount
       if isWhole || found >= count { return (start, max(found - count, 0)) }
-      window = window > log.size / tailGrowth ? log.size : window * tailGrowth
+      window = window > log.rotated.size / tailGrowth ? log.rotated.size : window * tailGrowth
     }
   }
 
@@ -65,12 +65,13 @@ public struct LogSearch: Sendable {
     _ log: TimedLog, from start: TimedLog.Start, skipping: Int, _ query: LogQuery,
     mayGrow: @escaping @Sendable () async -> Bool
   ) async throws {
-    let place: (file: Int, offset: Int64) = log.place(at: start.position)
+    let place: (file: Int, offset: Int64) = log.rotated.place(at: start.position) ?? (0, 0)
     self.log = log
     limit = query.limit ?? .max
-    unread = query.follows ? .max : min(log.size - start.position, query.length ?? .max)
+    unread = query.follows ? .max : min(log.rotated.size - start.position, query.length ?? .max)
     filter = LineFilter(
-      query, file: log.name(of: place.file), offset: place.offset, beginsInLine: start.isInLine, skipping: skipping)
+      query, file: log.rotated.name(of: place.file), offset: place.offset, beginsInLine: start.isInLine,
+      skipping: skipping)
     reader = try await LogReader.open(
       log.files, task: log.task, kind: log.kind, offset: place.offset, fromEnd: false, firstFile: place.file,
       follows: query.follows, mayGrow: mayGrow)

@@ -16,43 +16,23 @@ struct TimedLog: Sendable {
   let files: AllocationFiles
   let task: String
   let kind: LogKind
-  let size: Int64
-  /// The oldest first.
-  private let sizes: [(index: Int, size: Int64)]
+  let rotated: RotatedLog
 
   init(_ files: AllocationFiles, task: String, kind: LogKind) async throws(ClientError) {
     self.files = files
     self.task = task
     self.kind = kind
-    sizes = try await LogReader.sizes(files, "\(task).\(kind.rawValue).")
-    size = sizes.reduce(0) { $0 + $1.size }
+    rotated = try await files.log(of: task, kind)
   }
 
-  func name(of file: Int) -> String { "\(task).\(kind.rawValue).\(file)" }
-
-  func hasDeleted(file: Int) -> Bool { file < sizes.first?.index ?? 0 }
-
-  /// A file that the rotation has deleted stands for the beginning.
-  func position(file: Int, offset: Int64) -> Int64 {
-    let before: Int64 = sizes.filter { $0.index < file }.reduce(0) { $0 + $1.size }
-    return before + min(offset, sizes.first { $0.index == file }?.size ?? 0)
-  }
-
-  func place(at position: Int64) -> (file: Int, offset: Int64) {
-    var rest: Int64 = position
-    for file in sizes.dropLast() {
-      if rest < file.size { return (file.index, rest) }
-      rest -= file.size
-    }
-    return (sizes.last?.index ?? 0, rest)
-  }
+  func hasDeleted(file: Int) -> Bool { file < rotated.files.first?.number ?? 0 }
 
   /// Before the first line of this time or later. Only indexes are read, from the newest back.
   func start(since time: Timestamp) async -> Start {
-    for file in sizes.reversed() {
+    for file in rotated.files.reversed() {
       guard let offset = await endOfOlderBytes(in: file, than: time) else { continue }
       // The byte before tells whether a line begins here.
-      let end: Int64 = position(file: file.index, offset: offset)
+      let end: Int64 = rotated.position(file: file.number, offset: offset)
       return end > 0 ? Start(position: end - 1, isInLine: true) : Start(position: 0)
     }
     return Start(position: 0)
@@ -64,8 +44,8 @@ struct TimedLog: Sendable {
   }
 
   /// Nil if none of the file is known to be older.
-  private func endOfOlderBytes(in file: (index: Int, size: Int64), than time: Timestamp) async -> Int64? {
-    let name: String = name(of: file.index)
+  private func endOfOlderBytes(in file: RotatedLog.File, than time: Timestamp) async -> Int64? {
+    let name: String = rotated.name(of: file.number)
     let marks: (first: LogTimeIndex.Mark?, since: LogTimeIndex.Mark?) = await BlockingPool.node.run {
       let index: LogTimeIndex? = index(of: name)
       return (index?.first, index?.firstMark(since: time.nanoseconds))
