@@ -133,7 +133,7 @@ let modules: [Target] = [
   module("Protocols/TLS", ["CGnuTLS"]),
   module("Protocols/JWT", ["BaseEncoding", "CGnuTLS", "Codec", "TLS"]),
   module("Protocols/Transport", ["Async", "CNet", "Codec", "Linux", "Net", "TLS"]),
-  module("Protocols/GRPC", ["CNet", "CNghttp2", "Codec", "Linux", "Net", "TLS"]),
+  module("Protocols/GRPC", ["BaseEncoding", "CNet", "CNghttp2", "Codec", "Linux", "Net", "TLS"]),
   module(
     "Protocols/HTTP",
     [
@@ -143,9 +143,10 @@ let modules: [Target] = [
 
   module("Languages/YAML", ["CYAML"]),
   module("Languages/Cron", ["BaseEncoding"]),
-  module("Languages/RegularExpression"),
+  module("Languages/RegularExpression", ["BaseEncoding"]),
   module("Languages/HCL", ["BaseEncoding", "Codec", "Digests", "RegularExpression", "YAML"]),
-  module("Languages/TemplateEngine", ["BaseEncoding", "Codec", "Digests", "Net", "RegularExpression", "TLS", "YAML"]),
+  module(
+    "Languages/TemplateEngine", ["BaseEncoding", "CZ", "Codec", "Digests", "Net", "RegularExpression", "TLS", "YAML"]),
   module("Languages/FilterExpression", ["Codec", "RegularExpression"]),
   module("Languages/Jobspec", ["Codec", "HCL", "Model"]),
 
@@ -194,7 +195,7 @@ let modules: [Target] = [
 
   module(
     "Node/Drivers/Artifact",
-    ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Digests", "FileTrees", "HTTP", "Linux", "Net"]),
+    ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Codec", "Digests", "FileTrees", "HTTP", "Linux", "Net"]),
   module(
     "Node/Drivers/Images",
     ["Artifact", "Async", "BaseEncoding", "CArchive", "Codec", "Digests", "FileTrees", "HTTP", "Linux", "Net"]),
@@ -241,7 +242,7 @@ let modules: [Target] = [
 
   module("Node/Network/Netlink", ["CNetlink", "Linux", "Net"]),
   module("Node/Network/CNI", ["Async", "CNIPlugins", "Codec", "Linux", "Net", "Netlink"]),
-  module("Node/Network/ProxyConfig", ["Codec", "Linux"]),
+  module("Node/Network/ProxyConfig", ["BaseEncoding", "Codec", "Linux"]),
   module(
     "Node/Network/Proxy", ["Async", "CGnuTLS", "CNet", "CNghttp2", "Codec", "Linux", "Log", "Net", "ProxyConfig"]),
   module(
@@ -317,9 +318,9 @@ let modules: [Target] = [
   module(
     "Interface/API",
     [
-      "ACL", "Async", "Client", "Codec", "ConsulAPI", "Digests", "Explain", "FilterExpression", "Gossip", "HCL", "HTTP",
-      "Images", "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Net", "Scheduler", "Server",
-      "Services", "State", "TLS", "Telemetry", "Transfer", "Transport", "Volumes", "Workload",
+      "ACL", "Async", "BaseEncoding", "Client", "Codec", "ConsulAPI", "Digests", "Explain", "FilterExpression",
+      "Gossip", "HCL", "HTTP", "Images", "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Net",
+      "Scheduler", "Server", "Services", "State", "TLS", "Telemetry", "Transfer", "Transport", "Volumes", "Workload",
     ]),
   module(
     "Interface/Agent",
@@ -332,8 +333,9 @@ let modules: [Target] = [
   module(
     "Interface/CommandLine",
     [
-      "ACL", "Artifact", "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "Explain", "FilterExpression", "HCL",
-      "HTTP", "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
+      "ACL", "Artifact", "Async", "BaseEncoding", "CCommit", "Codec", "ConsulAPI", "Drivers", "Explain",
+      "FilterExpression", "HCL", "HTTP", "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Server", "TLS",
+      "TemplateEngine", "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),

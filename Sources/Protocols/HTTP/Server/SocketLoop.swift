@@ -1,3 +1,4 @@
+internal import CNet
 internal import Glibc
 internal import Linux
 internal import Locks

@@ -54,6 +54,6 @@ package final class Listener: Pollable {
   package func timer(now: UInt64) {
     alarm.time = .max
     var unused: [UInt8] = []
-    while ready(0, &unused) {}
+    while ready([], &unused) {}
   }
 }

@@ -20,6 +20,8 @@ struct FunctionTests {
     ("cidrnetmask(\"172.16.0.0/12\")", "255.240.0.0"),
     ("formatdate(\"EEE, D MMM YYYY HH:mm aa\", \"2018-01-02T23:12:01Z\")", "Tue, 2 Jan 2018 11:12 pm"),
     ("timeadd(\"2020-02-28T23:30:00Z\", \"1h\")", "2020-02-29T00:30:00Z"),
+    ("timeadd(\"9000-01-01T00:00:00.5+02:00\", \"-1.5s\")", "8999-12-31T23:59:59+02:00"),
+    ("try(timeadd(\"2020-02-28 23:30:00Z\", \"1h\"), \"refused\")", "refused"),
     ("format(\"%05.1f|%-4s|%x|%q\", 3.14159, \"a\", 255, \"b\")", "003.1|a   |ff|\"b\""),
     ("substr(\"hello\", 1, 3)", "ell"), ("indent(2, \"a\\nb\")", "a\n  b"), ("title(\"hello wORLD\")", "Hello WORLD"),
     ("format(\"%d\u{301}\", 1)", "1\u{301}"),

@@ -57,7 +57,7 @@ public struct AllocationFiles: Sendable {
     }
   }
 
-  /// The sizes of the supervisor's log files whose names begin with `prefix`; a task's own files are left out.
+  /// The supervisor's files of one stream; a task's own files are left out.
   func log(of task: String, _ kind: LogKind) async throws(ClientError) -> RotatedLog {
     let (directory, path) = (directory, "alloc/logs")
     let prefix: String = "\(task).\(kind.rawValue)."
