@@ -122,6 +122,7 @@ let modules: [Target] = [
   module("Base/Linux", ["CLinux"]),
   module("Base/Async", ["Linux"]),
   module("Base/Net", ["CNet", "Linux"]),
+  module("Base/LocalPeers", ["Linux"]),
   module("Base/Log", ["Async", "BaseEncoding"]),
   module("Base/Telemetry", ["Linux"]),
   module("Base/BaseEncoding"),

@@ -140,7 +140,7 @@ final class Agent: Sendable {
     let api = API(
       context: APIContext(
         server: server, client: client, membership: membership, agent: information, logger: logger.named("http"),
-        parsers: ParserPool(program: "/proc/self/exe"), enforcesACLs: configuration.acl.enabled,
+        parsers: ParserPool(program: "/proc/self/exe"), enforcesACLs: configuration.acl.enabled == true,
         tokenCacheLifetime: configuration.acl.cacheLifetime, audit: audit))
     let telemetry = try AgentTelemetry(settings, api: api, http: http, logger: logger.named("telemetry"))
     parts.withLock { ($0.api, $0.telemetry) = (api, telemetry) }
@@ -232,7 +232,7 @@ final class Agent: Sendable {
     let origins = CrossOriginGuard(responseHeaders: settings.configuration.httpHeaders)
     let ui = WebUI(
       settings.configuration.ui, files: getenv("SERAI_UI_DIR").map { .directory(String(cString: $0)) } ?? .embedded,
-      region: settings.configuration.region, enforcesACLs: settings.configuration.acl.enabled,
+      region: settings.configuration.region, enforcesACLs: settings.configuration.acl.enabled == true,
       verifiesClients: configuration.security?.clientAuthority != nil)
     return try HTTPServer(configuration: configuration) { [weak self] request in
       if let refusal = origins.refusal(of: request) {

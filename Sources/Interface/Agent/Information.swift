@@ -47,6 +47,7 @@ struct Information: AgentInformation {
     shown.server.autoscaler = shown.server.autoscaler.redacted
     shown.server.notify = shown.server.notify.map(\.redacted)
     shown.client.logSinks = shown.client.logSinks.map(\.redacted)
+    shown.acl.enabled = shown.acl.enabled ?? false
     shown.acl.replicationToken = shown.acl.replicationToken.isEmpty ? "" : "<redacted>"
     for list in [\AgentConfiguration.server.retryJoin, \.server.serverJoin.retryJoin, \.client.serverJoin.retryJoin] {
       shown[keyPath: list] = shown[keyPath: list].map(JoinSource.redacted)

@@ -80,12 +80,13 @@ final class Agent: Sendable {
   /// An agent that has not begun.
   /// - Parameter settings: more of the configuration file, in HCL.
   /// - Parameter copiesRuntimes: leaves `copy_large_chroot` alone. By default each agent would copy the host's Java runtimes.
+  /// - Parameter closed: leaves an agent in another network namespace with the default access, which asks for tokens.
   init(
     _ scratch: Scratch, _ role: Role, label: String = "agent", settings: String = "", clientSettings: String = "",
     serverSettings: String = "",
     dataFolder: String? = nil, ports: (http: UInt16, rpc: UInt16)? = nil, ownCgroup: Bool = false,
     namesCgroup: Bool = true, expect: Int = 1, environment: [String: String] = [:], on host: Host = Host(),
-    launcher: [String] = [], access: Access? = nil, copiesRuntimes: Bool = false
+    launcher: [String] = [], access: Access? = nil, copiesRuntimes: Bool = false, closed: Bool = false
   ) throws {
     self.access = access
     self.launcher = launcher
@@ -113,6 +114,10 @@ final class Agent: Sendable {
     // An RSA key takes as long to make as all the rest of a start. Where a peer verifies identities, the default stays.
     let all: String = settings + serverSettings
     let hasVerifier: Bool = ["vault", "consul", "oidc", "identity_algorithm"].contains { all.contains($0) }
+
+    // To an agent in another network namespace, the test and the agents of other namespaces are strangers.
+    let choosesAccess: Bool = closed || settings.contains(#/\b(acl|tls)\s*\{/#)
+    let isOpen: Bool = host.namespace != nil && !choosesAccess
     let path = try scratch.write(
       "\(label).hcl",
       """
@@ -138,6 +143,7 @@ final class Agent: Sendable {
         \(copiesRuntimes ? "" : Self.withoutCopies)
         \(clientSettings)
       }
+      \(isOpen ? "acl { enabled = false }" : "")
       \(settings)
 
       """)

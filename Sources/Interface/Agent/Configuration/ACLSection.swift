@@ -3,7 +3,8 @@ internal import Server
 
 /// The `acl` block.
 struct ACLSection: Record {
-  var enabled: Bool = false
+  /// Nil if no file or flag says.
+  var enabled: Bool?
   var tokenTTL: Nanoseconds = .seconds(30)
   var policyTTL: Nanoseconds = .seconds(30)
   var roleTTL: Nanoseconds = .seconds(30)
@@ -37,7 +38,9 @@ struct ACLSection: Record {
   /// The block as a server takes it.
   func configuration(serverPath: String) -> ACLConfiguration {
     var result = ACLConfiguration()
-    (result.isEnabled, result.replicationToken) = (enabled, replicationToken)
+    result.isEnabled = enabled == true
+    result.isOpen = enabled == false
+    result.replicationToken = replicationToken
     (result.minimumTokenLifetime, result.maximumTokenLifetime) = (tokenMinExpirationTTL, tokenMaxExpirationTTL)
     result.bootstrapResetPath = serverPath + "/acl-bootstrap-reset"
     return result

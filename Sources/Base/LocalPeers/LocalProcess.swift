@@ -1,0 +1,121 @@
+internal import Glibc
+internal import Linux
+
+/// A process of this host, as the files of /proc that every user may read describe it.
+public struct LocalProcess: Sendable {
+  /// The process id.
+  public let pid: Int32
+  /// The effective user.
+  public let uid: UInt32
+  /// The effective and the supplementary groups.
+  let groups: [UInt32]
+  /// 0 if the parent is outside our pid namespace.
+  let parentPID: Int32
+  /// False for a process in a pid namespace below ours, such as a container's.
+  let isInOurPIDNamespace: Bool
+
+  /// Reads /proc. Nil if the process is gone or hidden.
+  public init?(pid: Int32) {
+    guard pid > 0, let status = try? Files.readText("/proc/\(pid)/status") else { return nil }
+    self.init(pid: pid, status: status)
+  }
+
+  /// The process that made the other end of a connected Unix socket. Nil if it is gone or has changed its user.
+  ///
+  /// Call it as soon as the connection exists: the kernel reports only a number, which a later process may be given.
+  public init?(peerOf socket: Int32) {
+    let copy = fcntl(socket, F_DUPFD_CLOEXEC, 0)
+    guard copy >= 0 else { return nil }
+
+    let connection = UnixSocket(adopting: FileDescriptor(adopting: copy))
+    guard let peer = try? connection.peer(), let process = LocalProcess(pid: peer.pid) else { return nil }
+
+    // A user could connect and then run a set-user-id program.
+    guard process.uid == peer.uid else { return nil }
+    self = process
+  }
+
+  init?(pid: Int32, status: String) {
+    let lines = status.fields(separatedBy: "\n")
+    func numbers(_ name: String) -> [UInt32] {
+      let line = lines.first { $0.utf8.starts(with: name.utf8) } ?? ""
+      return line.utf8.split { $0 <= UInt8(ascii: " ") }.compactMap { UInt32(Substring($0)) }
+    }
+
+    // Both lines have the real id first and the effective id second.
+    guard let uid = numbers("Uid:").dropFirst().first, let gid = numbers("Gid:").dropFirst().first,
+      let parent = numbers("PPid:").first
+    else { return nil }
+
+    self.pid = pid
+    self.uid = uid
+    groups = [gid] + numbers("Groups:")
+    parentPID = Int32(clamping: parent)
+    isInOurPIDNamespace = numbers("NSpid:").count == 1
+  }
+
+  /// Whether the process is a supervisor or belongs to a task, of any agent on this host. True if /proc cannot tell.
+  ///
+  /// Neither sign is enough alone: a task may have no cgroup of its own, and it outlives a supervisor that is killed.
+  public var belongsToTask: Bool {
+    guard let cgroups = cgroupsApartFromOurs else { return true }
+    if cgroups.contains(where: Self.isTaskCgroup) { return true }
+    return descends { $0.first?.hasSuffix("serai-supervisor") == true }
+  }
+
+  /// Whether the process is an agent or was started by an agent, which connects wherever a job tells it to. True if /proc
+  /// cannot tell.
+  public var belongsToAgent: Bool {
+    pid == getpid()
+      || descends {
+        $0.dropFirst().first == "agent" && $0.first?.fields(separatedBy: "/").last?.hasPrefix("serai") == true
+      }
+  }
+
+  /// Whether the process is systemd or one of its system services, other than the service that we run in. Such a service may
+  /// forward the connections of strangers. True if /proc cannot tell.
+  public var isForeignService: Bool { cgroupsApartFromOurs?.contains(where: Self.isServiceCgroup) ?? true }
+
+  /// Whether a line of /proc/pid/cgroup names `<supervisor's cgroup>/task/<name>`, or a cgroup below that.
+  static func isTaskCgroup(_ line: Substring) -> Bool { line.fields(separatedBy: "/").dropLast().contains("task") }
+
+  static func isServiceCgroup(_ line: Substring) -> Bool {
+    // In its other hierarchies of version 1, systemd may leave a login session in the cgroup of sshd.
+    guard line.hasPrefix("0::") || line.fields(separatedBy: ":").dropFirst().first == "name=systemd" else {
+      return false
+    }
+    return line.fields(separatedBy: "/").dropFirst().first.map { $0 == "system.slice" || $0 == "init.scope" } ?? false
+  }
+
+  /// The lines of /proc/pid/cgroup that differ from our own.
+  private var cgroupsApartFromOurs: [Substring]? {
+    guard let theirs = try? Files.readText("/proc/\(pid)/cgroup"), let ours = try? Files.readText("/proc/self/cgroup")
+    else { return nil }
+
+    let shared = ours.fields(separatedBy: "\n")
+    return theirs.fields(separatedBy: "\n").filter { !shared.contains($0) }
+  }
+
+  /// Whether the arguments of this process or of an ancestor match. True if one of them ends meanwhile.
+  private func descends(from matches: ([Substring]) -> Bool) -> Bool {
+    var process = self
+    for _ in 0..<Self.maximumAncestors {
+      guard let arguments = try? Files.readText("/proc/\(process.pid)/cmdline") else { return true }
+      if matches(arguments.fields(separatedBy: "\0")) { return true }
+      if process.parentPID == 0 { return false }
+
+      guard let parent = LocalProcess(pid: process.parentPID) else { return true }
+      process = parent
+    }
+    return true
+  }
+
+  private static let maximumAncestors: Int = 256
+}
+
+extension StringProtocol {
+  /// Splits at a byte. Splitting by characters is slower, and a process could join a separator to a character of its name.
+  func fields(separatedBy separator: Unicode.Scalar) -> [Substring] {
+    Substring(self).utf8.split(separator: UInt8(ascii: separator)).map { Substring($0) }
+  }
+}
