@@ -162,11 +162,12 @@ let modules: [Target] = [
   module("Core/Notifier", ["Codec"]),
   module("Core/Replica", ["Codec", "Cron", "Explain", "Model", "PlanValidation", "Raft", "Scheduler", "State"]),
 
+  module("Server/ClusterTrust", ["Async", "BaseEncoding", "Codec", "Digests", "Linux", "TLS", "Transport"]),
   module(
     "Server/Server",
     [
-      "ACL", "Async", "Codec", "Cron", "Digests", "Explain", "JWT", "Linux", "Log", "Model", "Net", "Raft", "Replica",
-      "Scheduler", "State", "Storage", "TLS", "Telemetry", "TemplateEngine", "Transport",
+      "ACL", "Async", "ClusterTrust", "Codec", "Cron", "Digests", "Explain", "JWT", "Linux", "Log", "Model", "Net",
+      "Raft", "Replica", "Scheduler", "State", "Storage", "TLS", "Telemetry", "TemplateEngine", "Transport",
     ]),
   module(
     "Server/Membership",
@@ -281,7 +282,7 @@ let modules: [Target] = [
     ]),
   module(
     "Node/Host/ServerConnection",
-    ["Async", "ClientConfig", "Codec", "Linux", "Log", "Model", "Storage", "Transport", "Workload"]),
+    ["Async", "ClientConfig", "ClusterTrust", "Codec", "Linux", "Log", "Model", "Storage", "Transport", "Workload"]),
   module(
     "Node/Host/Fingerprint",
     [
@@ -326,9 +327,9 @@ let modules: [Target] = [
     "Interface/Agent",
     [
       "API", "Artifact", "Async", "Autoscaling", "BaseEncoding", "CCommit", "CNet", "Client", "ClientConfig", "Cloud",
-      "Codec", "ConsulAPI", "Digests", "Doctor", "Drivers", "Fingerprint", "HCL", "HTTP", "Images", "JWT", "Linux",
-      "Log", "LogForwarding", "Membership", "Model", "Net", "Notifications", "Replica", "Server", "Services", "State",
-      "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
+      "ClusterTrust", "Codec", "ConsulAPI", "Digests", "Doctor", "Drivers", "Fingerprint", "HCL", "HTTP", "Images",
+      "JWT", "Linux", "LocalPeers", "Log", "LogForwarding", "Membership", "Model", "Net", "Notifications", "Replica",
+      "Server", "Services", "State", "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
     ]),
   module(
     "Interface/CommandLine",
@@ -441,6 +442,7 @@ let testTargets: [Target] = [
     "Core/SchedulerTests",
     ["Codec", "Explain", "Model", "PlanValidation", "Scheduler", "State", "TestJobfiles", "TestKit", "TestOracles"]),
 
+  tests("Server/ClusterTrustTests"),
   tests("Server/MembershipTests", ["Codec", "Gossip", "Linux", "Log", "Membership", "Model", "TestKit", "Transport"]),
   tests(
     "Server/ServerTests",

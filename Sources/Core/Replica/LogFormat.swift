@@ -17,6 +17,8 @@ public enum LogFormat {
   static let replacements: UInt8 = 5
   /// The first format with `ClockCorrection`.
   static let clockCorrections: UInt8 = 5
+  /// The first format with the cluster's CA and with revocations.
+  public static let clusterTrust: UInt8 = 7
   /// What a member is assumed to read while gossip does not know it.
   static let oldest: UInt8 = 1
 

@@ -54,6 +54,7 @@ public enum LogEntry: Sendable, Equatable {
   indirect case runRecording(RunRecording)
   indirect case variableChange(VariableChange)
   indirect case signingKeyChange(SigningKeyChange)
+  indirect case trustChange(TrustChange)
   indirect case meshAuthorityChange(MeshAuthorityChange)
   indirect case intentionChange(IntentionChange)
   indirect case autopilotConfiguration(AutopilotConfigurationUpdate)
@@ -70,7 +71,8 @@ public enum LogEntry: Sendable, Equatable {
   /// - 5: codes for why allocations and deployments end, the order of reports, clock corrections, disks, and when a dependency was tried again.
   ///   Release 0.4 reads up to this format.
   /// - 6: all that release 0.4 cannot store.
-  public static let newestFormat: UInt8 = 6
+  /// - 7: all that release 0.5 cannot store.
+  public static let newestFormat: UInt8 = 7
 
   /// The number that the log stores for this case.
   public var kind: UInt8 { identity.kind }
@@ -95,7 +97,7 @@ public enum LogEntry: Sendable, Equatable {
     case .jobStability: (kind: 3, format: 1)
     case .jobVersionTagging: (kind: 4, format: 1)
     case .nodeRegistration: (kind: 5, format: 1)
-    case .nodeDeregistration: (kind: 6, format: 1)
+    case .nodeDeregistration(let value): (kind: 6, format: value.revokedUntil == nil ? 1 : 7)
     case .nodeStatusUpdate: (kind: 7, format: 1)
     case .nodeEligibilityUpdate: (kind: 8, format: 1)
     case .nodeDrainUpdate: (kind: 9, format: 1)
@@ -153,6 +155,7 @@ public enum LogEntry: Sendable, Equatable {
     case .variableChange(let value) where value.needsFormat5: (kind: 25, format: 5)
     case .variableChange(let value): (kind: 25, format: value.keepsModifyIndex ? 4 : 1)
     case .signingKeyChange: (kind: 47, format: 3)
+    case .trustChange: (kind: 165, format: 7)
     case .meshAuthorityChange: (kind: 71, format: 3)
     case .intentionChange: (kind: 72, format: 3)
     case .autopilotConfiguration: (kind: 26, format: 1)
@@ -216,6 +219,7 @@ public enum LogEntry: Sendable, Equatable {
     case .runRecording(let value): payload(value)
     case .variableChange(let value): payload(value)
     case .signingKeyChange(let value): payload(value)
+    case .trustChange(let value): payload(value)
     case .meshAuthorityChange(let value): payload(value)
     case .intentionChange(let value): payload(value)
     case .autopilotConfiguration(let value): payload(value)
@@ -277,6 +281,7 @@ public enum LogEntry: Sendable, Equatable {
       case 63: try payload(LogEntry.runRecording)
       case 25: try payload(LogEntry.variableChange)
       case 47: try payload(LogEntry.signingKeyChange)
+      case 165: try payload(LogEntry.trustChange)
       case 71: try payload(LogEntry.meshAuthorityChange)
       case 72: try payload(LogEntry.intentionChange)
       case 26: try payload(LogEntry.autopilotConfiguration)

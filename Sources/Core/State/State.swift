@@ -134,6 +134,7 @@ public struct State: Sendable {
     case .runRecording(let payload): apply(payload, &changes)
     case .variableChange(let payload): try apply(payload, &changes)
     case .signingKeyChange(let payload): apply(payload, &changes)
+    case .trustChange(let payload): apply(payload, &changes)
     case .meshAuthorityChange(let payload): apply(payload, &changes)
     case .intentionChange(let payload): try apply(payload, &changes)
     case .autopilotConfiguration(let payload): try apply(payload)

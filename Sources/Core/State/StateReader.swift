@@ -81,6 +81,10 @@ public struct StateReader: Sendable {
   public internal(set) var signingKeys = OrderedTable<Identifier, Shared<StoredSigningKey>>()
   /// The mesh's certificate authorities, by id.
   public internal(set) var meshAuthorities: OrderedTable<Identifier, Shared<MeshAuthority>> = OrderedTable()
+  /// At most one row; see `clusterCA`.
+  var clusterCAs: OrderedTable<Identifier, Shared<StoredClusterCA>> = OrderedTable()
+  /// By the id of the join token or of the node.
+  var revocations: OrderedTable<Identifier, Shared<Revocation>> = OrderedTable()
   /// By destination and source.
   public internal(set) var intentions: OrderedTable<Name, Shared<Intention>> = OrderedTable()
   /// The region's.

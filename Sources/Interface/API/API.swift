@@ -27,7 +27,7 @@ public struct API: Sendable {
     + clientRoutes + imageRoutes + volumeArchiveRoutes + agentRoutes
     + membershipRoutes + metricsRoutes + certificateRoutes + notifyRoutes
     + operatorRoutes + searchRoutes + eventRoutes + variableRoutes + hostVolumeRoutes + volumeRoutes + jobStatusRoutes
-    + identityRoutes + authMethodRoutes + loginRoutes + aclRoutes
+    + joinTokenRoutes + identityRoutes + authMethodRoutes + loginRoutes + aclRoutes
 
   /// The API over an agent's parts.
   public init(context: APIContext) { self.init(context: context, routes: Self.routes) }

@@ -3,6 +3,7 @@ internal import Async
 internal import Autoscaling
 internal import Client
 internal import ClientConfig
+internal import ClusterTrust
 internal import Codec
 internal import Doctor
 internal import Drivers
@@ -90,11 +91,15 @@ final class Agent: Sendable {
     }
     var rpcPort = UInt16(clamping: configuration.ports.rpc)
     if configuration.server.enabled {
+      let gate = try settings.gate(
+        for: endpoint, serverPath: paths.directory.serverPath, logPath: paths.directory.logPath)
       rpcPort = try endpoint.listen(address: settings.rpcHost, port: rpcPort)
+      settings.listenLocally(endpoint, port: rpcPort, logger: logger)
       var serverConfiguration = try settings.server(
         logPath: paths.directory.logPath, snapshotsPath: paths.directory.snapshotsPath, rpcPort: rpcPort)
       let identity = try ServerIdentity.loadOrMake(in: paths.directory.serverPath)
       serverConfiguration.id = identity
+      serverConfiguration.gate = gate
       serverConfiguration.driverFindings = { DriverAdmission.findings(in: $0) }
       serverConfiguration.namespaceProblems = { NamespaceAdmission.problems(of: $0, in: $1) }
       serverConfiguration.acl = configuration.acl.configuration(serverPath: paths.directory.serverPath)
@@ -111,7 +116,8 @@ final class Agent: Sendable {
       server.attach(endpoint)
       let membership = try await startMembership(server, endpoint, identity, paths.directory.serverPath, rpcPort)
       parts.withLock { $0.membership = membership }
-      membership.addTags(certificates.published.tags)
+      publishTags()
+      if let gate { parts.withLock { $0.joining.append(Task { await gate.watchTags(publishTags) }) } }
       let autoscaler: AutoscalerService? = try await AutoscalerService.start(
         configuration.server.autoscaler, server: server, logger: logger.named("autoscaler"))
       parts.withLock { $0.autoscaler = autoscaler }
@@ -190,6 +196,7 @@ final class Agent: Sendable {
     var configuration = RPCConfiguration(ourselves: peer)
     configuration.limits.maxConnectionsPerPeer = settings.configuration.limits.rpcMaxConnsPerClient
     configuration.security = try TLSFiles(settings.configuration)?.rpc()
+    configuration.trustsLocalPeer = settings.trustsLocalPeer
     configuration.onRefusedCertificate = { [certificates] in
       certificates.refused($1, host: $0, isLogged: role == .server)
     }
@@ -326,6 +333,12 @@ final class Agent: Sendable {
     }
   }
 
+  /// Tells the pool of this server's certificates and its CA.
+  private func publishTags() {
+    let (server, membership) = parts.withLock { ($0.server, $0.membership) }
+    membership?.addTags(certificates.published.tags.merging(server?.configuration.gate?.tags ?? [:]) { $1 })
+  }
+
   /// Joins as configured: at once where that is a condition for starting, else in the background until it works.
   private func join(_ membership: Membership) async throws {
     let joins = settings.joins
@@ -441,9 +454,9 @@ final class Agent: Sendable {
           for server in [running.http, running.consulAPI] { try server?.replaceSecurity(http) }
         }
       }
-      running.endpoint?.security = rpc
+      if let rpc { running.endpoint?.security = rpc }
       if let files { certificates.watch(files.contents) }
-      running.membership?.addTags(certificates.published.tags)
+      publishTags()
       await running.client?.addAttributes(certificates.published.attributes)
     }
     if let level = LogLevel(named: configuration.logLevel) { logger.level = level }

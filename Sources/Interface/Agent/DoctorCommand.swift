@@ -20,7 +20,7 @@ public struct DoctorCommand {
     let flags: [String: String]
   }
 
-  private static let packagedConfiguration: String = "/etc/serai.d"
+  static let packagedConfiguration: String = "/etc/serai.d"
   private let flags: [String: [String]]
   private let get: Get
 

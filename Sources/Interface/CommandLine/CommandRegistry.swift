@@ -97,7 +97,7 @@ enum CommandRegistry {
     Group(firstWords: ["apply"]) { [applyFolder] },
     Group(firstWords: ["operator"]) { [operatorNotifyTest] },
     Group(firstWords: ["image"]) { imageCommands },
-    Group(firstWords: ["setup"]) { [setupCluster, setupAdd, setupRemove] },
+    Group(firstWords: ["setup"]) { [setupCluster, setupAdd, setupRemove, setupRevoke] },
     Group(firstWords: ["check", "monitor", "fmt", "status", "ui", "version", "completion"]) {
       [check, monitor, monitorExport, format, status, openUI, version, completion]
     },

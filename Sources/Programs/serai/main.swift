@@ -86,4 +86,4 @@ if let status = AgentCommand.runChild(arguments: arguments()) { exit(status) }
 exit(
   CommandLineTool.run(
     arguments: arguments(), environment: environment(),
-    externalCommands: [agent, configValidate, clientState, doctor]))
+    externalCommands: [agent, configValidate, clientState, doctor] + SetupCommands.all))

@@ -20,6 +20,9 @@ public final class Membership: Sendable {
     public var failures: [String: String] = [:]
   }
 
+  /// The tag that has `ServerMember.caID`.
+  public static let caTag: String = "rpc_ca"
+
   private let configuration: MembershipConfiguration
   private let driver: GossipDriver
   private let listener: Listener

@@ -14,6 +14,7 @@ extension ServerMember {
       expect: Int(member.tags["expect"] ?? "") ?? 0, version: member.tags["build"] ?? "",
       status: Status(member.status), life: UInt64(member.tags["life"] ?? "") ?? 0,
       logFormat: UInt8(member.tags["log_format"] ?? "") ?? 1)
+    caID = member.tags[Membership.caTag] ?? ""
     listeners = ServerListeners(
       http: member.tags["http_addr"] ?? hostPort(host, 4646), serf: hostPort(member.address.host, member.address.port),
       consulAPI: member.tags["consul_api_addr"] ?? "")

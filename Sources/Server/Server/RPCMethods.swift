@@ -1,3 +1,4 @@
+internal import ClusterTrust
 internal import Codec
 internal import Model
 internal import Telemetry
@@ -15,6 +16,8 @@ struct RPCMethod: Sendable {
     case node
     /// A node that may not be registered yet. The handler decides whether it may join.
     case joiningNode
+    /// A machine that is to become a server. The handler checks its token.
+    case joiningServer
   }
 
   /// `isForwarded` is true if another server has passed the call on to this one as the leader.
@@ -95,6 +98,12 @@ struct RPCMethod: Sendable {
     }.withFastPath { $0.nodeRPC.take($1, $2, $0.nodeRPC.forwardedHeartbeat) },
     ServerRPC.probe: call(by: .federatedServer, reading: nil) { server, _, _ in
       Binary.encode(await server.joining.answerProbe())
+    },
+    Enrolment.method: call(by: .joiningServer, reading: Enrolment.Request.self) { server, request, _ in
+      Binary.encode(try await server.identities.enrol(request))
+    },
+    ServerRPC.shareCA: call(by: .federatedServer, reading: nil) { server, _, _ in
+      Binary.encode(try server.identities.shareCA())
     },
     ServerRPC.bootstrapReservation: local(by: .server) { await $0.joining.answerBootstrapReservation($1) },
     ServerRPC.variableKeys: local(by: .server) { try await $0.keyring.answerKeys($1) },
@@ -220,11 +229,11 @@ extension Server {
     case .node:
       try await nodeRPC.requireNode(request)
       request.connection.markProven()
-    case .joiningNode: break
+    case .joiningNode, .joiningServer: break
     }
   }
 
-  /// With TLS a server is known by its certificate, else by what it says of itself.
+  /// The transport has checked the role, unless the cluster is open.
   private func requireServer(_ request: RPCRequest, of region: String) throws(RPCError) {
     guard let peer = request.connection.peer, peer.role == .server else {
       throw RPCError(.permissionDenied, "\(request.method) is for servers")
@@ -248,7 +257,8 @@ extension Server {
     else {
       throw RPCError(.unimplemented, "this server does not accept \(call.method) as a forwarded call")
     }
-    let inner = RPCRequest(method: call.method, body: call.body.bytes, connection: request.connection)
+    var inner = RPCRequest(method: call.method, body: call.body.bytes, connection: request.connection)
+    inner.isVouchedFor = call.isVouchedFor
     try await authorize(inner, as: method.caller)
     return try await answer(self, inner, true)
   }

@@ -1,3 +1,4 @@
+internal import ClusterTrust
 public import Codec
 internal import Linux
 internal import Locks
@@ -160,6 +161,9 @@ public final class Server: Subsystem {
     } else if raftStatus.isBlank {
       logger.info("no cluster yet: waiting to be joined to one (the first servers need bootstrap_expect)")
     }
+    if raftStatus.isBlank, let gate = configuration.gate, gate.mode == .closed, gate.ca == nil {
+      logger.info("to form a cluster with other machines, \(ServerGate.adviceForServers)")
+    }
     var duties: [@Sendable () async -> Void] = [
       joining.keepAdmittingServers, identities.maintainSigningKeys, mesh.keepMeshAuthorities,
       csi.keepAttachingCSIVolumes, rollouts.keepRollingOut, keys.keepActivatingKeys,
@@ -169,6 +173,9 @@ public final class Server: Subsystem {
     work.withLock { work in
       work += duties.map { duty in Task { await whileLeading(duty) } }
       work.append(Task { await joining.keepBootstrapping() })
+      if let gate = configuration.gate {
+        work.append(Task { await CAKeeper(base: base, keyring: keyring, regions: regions, gate: gate).run() })
+      }
     }
   }
 

@@ -33,6 +33,8 @@ public struct ServerMember: Sendable, Equatable {
   public var life: UInt64
   /// The newest format of log entries that it reads; 1 when it does not tell.
   public var logFormat: UInt8
+  /// The id of the CA that it has, and uses or is ready to use for RPC; empty for none.
+  public var caID: String = ""
   /// Its other addresses.
   public var listeners: ServerListeners = ServerListeners()
 

@@ -108,6 +108,10 @@ public struct NodeRegisterRequest: Record {
   public var onlyIfKnown = false
   /// Admits a node that the servers do not know yet; empty if the client has none.
   public var introductionToken: String = ""
+  /// The same from `serai setup token`, or the pass that has replaced it; empty if the client has neither.
+  public var joinToken: String = ""
+  /// Whether the client stores `NodeHeartbeatResponse.pass`.
+  public var keepsPass: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -126,6 +130,8 @@ public struct NodeRegisterRequest: Record {
     v.field(3, "Process", &process)
     v.field(4, "OnlyIfKnown", &onlyIfKnown)
     v.field(65, "IntroductionToken", &introductionToken)
+    v.field(165, "JoinToken", &joinToken)
+    v.field(166, "KeepsPass", &keepsPass)
   }
 }
 
@@ -355,6 +361,8 @@ public struct NodeHeartbeatResponse: Record {
   /// How often the client is to look whether this server still answers; longer where there are many clients. Zero where the
   /// server does not say: then its heartbeats must do.
   public var checkInterval: Nanoseconds = .zero
+  /// In the answer to a registration, the join token that the node is to keep from now on; empty for no change.
+  public var pass: String = ""
   /// Whether the servers have ACLs on; the client then checks tokens, too.
   public var enforcesACLs: Bool = false
   /// Whether the node is ineligible for scheduling, for the labels of its metrics.
@@ -374,6 +382,7 @@ public struct NodeHeartbeatResponse: Record {
     v.field(3, "Servers", &servers)
     v.field(4, "Status", &status)
     v.field(5, "CheckInterval", &checkInterval)
+    v.field(165, "Pass", &pass)
     v.field(60, "EnforcesACLs", &enforcesACLs)
     v.field(145, "IsIneligible", &isIneligible)
     v.field(150, "AgreesOnImages", &agreesOnImages)

@@ -18,6 +18,7 @@ extension State {
       node.createIndex = reader.index
       node.events = []
       stamp.addEvent("Node registered", subsystem: "Cluster", to: &node)
+      forgetPurge(of: node.id, &changes)
     }
     node.statusUpdatedAt = reader.time.nanoseconds / 1_000_000_000
     node.modifyIndex = reader.index
@@ -80,6 +81,7 @@ extension State {
   mutating func apply(_ payload: NodeDeregistration, _ changes: inout Changes) throws(StateError) {
     for id in payload.nodes where reader.nodes[id] == nil { throw .noSuchNode(id) }
     for id in payload.nodes { removeNode(id, &changes) }
+    if let end = payload.revokedUntil { revokePasses(of: payload.nodes, until: end, &changes) }
     put(payload.evaluations, &changes)
   }
 

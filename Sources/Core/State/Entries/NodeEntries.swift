@@ -25,6 +25,8 @@ public struct NodeRegistration: Record {
 public struct NodeDeregistration: Record {
   /// The nodes to remove.
   public var nodes: [Identifier] = []
+  /// If set, the nodes cannot return by their passes, the last of which expires at this time.
+  public var revokedUntil: Timestamp?
   /// Made or changed together with this, so that one cannot be there without the other.
   public var evaluations: [Evaluation] = []
 
@@ -35,6 +37,7 @@ public struct NodeDeregistration: Record {
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Nodes", &nodes)
     v.field(2, "Evaluations", &evaluations)
+    v.field(165, "RevokedUntil", &revokedUntil)
   }
 }
 

@@ -5,6 +5,7 @@ public enum Table: UInt8, CaseIterable, Sendable {
   case aclPolicies = 20, aclRoles, aclTokens, oneTimeTokens
   case authMethods = 27, bindingRules
   case signingKeys = 32
+  case clusterCAs = 60, revocations
   case meshAuthorities = 48, intentions
   case quotas = 52
   case disks = 53
@@ -25,6 +26,7 @@ extension Table {
     ClusterScalingTable.self,
     ACLPolicyTable.self, ACLRoleTable.self, ACLTokenTable.self, OneTimeTokenTable.self,
     AuthMethodTable.self, BindingRuleTable.self,
+    ClusterCATable.self, RevocationTable.self,
     SigningKeyTable.self, MeshAuthorityTable.self, IntentionTable.self,
     RunTable.self, QuotaTable.self, DiskTable.self,
   ]

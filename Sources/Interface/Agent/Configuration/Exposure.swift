@@ -1,3 +1,5 @@
+internal import Server
+
 extension Settings {
   /// Whether the files ask for plain RPC, for machines that join without a token, and for a bootstrap by anybody.
   var joinsOpenly: Bool {

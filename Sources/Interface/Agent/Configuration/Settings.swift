@@ -46,7 +46,7 @@ struct Settings {
   }
   var rpcHost: String { configuration.addresses.rpc.isEmpty ? configuration.bindAddr : configuration.addresses.rpc }
 
-  private static func isEverywhere(_ host: String) -> Bool { ["0.0.0.0", "::", ""].contains(host) }
+  static func isEverywhere(_ host: String) -> Bool { ["0.0.0.0", "::", ""].contains(host) }
 
   /// Where this agent is reached that listens on `host`.
   func reachable(_ host: String) -> String { Self.isEverywhere(host) ? advertisedHost : host }
@@ -66,7 +66,7 @@ struct Settings {
   var serfHost: String { configuration.addresses.serf.isEmpty ? configuration.bindAddr : configuration.addresses.serf }
 
   /// Where others reach a server besides RPC.
-  private var listeners: ServerListeners {
+  var listeners: ServerListeners {
     let (ports, advertise) = (configuration.ports, configuration.advertise)
     let consulHost: String = consulAPIHosts.first { IPAddress($0)?.isLoopback != true } ?? ""
     return ServerListeners(

@@ -99,12 +99,13 @@ public actor Client {
   /// - Throws: `.system` when the data directory or the database cannot be used.
   public func start() async throws(ClientError) {
     try await ensureDirectories()
+    let access = try await openClusterAccess()
     identity = try await loadIdentity()
     let epoch: UInt32 = await ReportEpoch.next(in: store, log: log)
     updates.begin(epoch: epoch)
     bootEpoch = await ReportEpoch.ofBoot(epoch, in: store, log: log)
     metadata = try await NodeMetadataStore(fixed: configuration.meta, store: store)
-    let servers: ServerLink = makeServerLink()
+    let servers: ServerLink = makeServerLink(access)
     let changed: @Sendable () async -> Void = { [weak self] in await self?.refreshNode() }
     let features: NodeFeatures = try await NodeFeatures(
       configuration, servers: servers, drivers: drivers, store: store, log: log
@@ -180,7 +181,7 @@ public actor Client {
     }
   }
 
-  private func makeServerLink() -> ServerLink {
+  private func makeServerLink(_ access: ClusterAccess?) -> ServerLink {
     ServerLink(
       endpoint: endpoint, servers: configuration.servers, identity: identity,
       client: ServerLink.Client(
@@ -189,7 +190,7 @@ public actor Client {
         hasAllocations: { [weak self] in await self?.runners.isEmpty == false },
         isReached: { [weak self] reached in await self?.serversAreReached(reached) },
         introductionToken: { [token = IntroductionToken(configuration), log] in await token.read(log: log) }),
-      log: log.named("rpc"))
+      log: log.named("rpc"), access: access)
   }
 
   func fingerprint() async -> NodeFingerprint {
@@ -318,6 +319,12 @@ public actor Client {
         }
         try CgroupParent.remember(configuration.supervisorCgroup, in: configuration.stateDirectory)
       }
+    }
+  }
+
+  private func openClusterAccess() async throws(ClientError) -> ClusterAccess? {
+    try await ClientError.wrapping("read this node's join token") {
+      try await ClusterAccess.open(configuration, endpoint: endpoint, store: store, log: log)
     }
   }
 

@@ -19,8 +19,24 @@ package struct NodeIdentity: Sendable, Equatable {
     try await store.write([
       .put(.node, key: "id", Array(made.id.description.utf8)),
       .put(.node, key: "secret-id", Array(made.secretID.description.utf8)),
+      .put(.node, key: unregisteredKey, [1]),
     ])
     return made
+  }
+
+  /// Marks an identity that no server has accepted yet.
+  private static let unregisteredKey: String = "unregistered"
+
+  /// Makes the identity final.
+  static func noteRegistration(_ store: ClientStore) async throws {
+    guard try await store.value(.node, key: unregisteredKey) != nil else { return }
+    try await store.write([.delete(.node, key: unregisteredKey)])
+  }
+
+  /// A client that waited for a token has shown its secret over plain TCP, so it joins with another identity.
+  static func discardIfUnregistered(_ store: ClientStore) async throws {
+    guard try await store.value(.node, key: unregisteredKey) != nil else { return }
+    try await store.write([.delete(.node, key: "id"), .delete(.node, key: "secret-id")])
   }
 
   private static func load(_ key: String, _ store: ClientStore) async throws -> Identifier? {

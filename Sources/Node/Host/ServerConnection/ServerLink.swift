@@ -42,6 +42,8 @@ package actor ServerLink {
   private let endpoint: RPCEndpoint
   private let client: Client
   private let log: Logger
+  /// Nil for a client that keeps no join token.
+  private let access: ClusterAccess?
   /// This start of the agent, for servers that know another client with the same identity.
   private let process: Identifier
   /// The configured ones and those that the servers told of, in the order in which they are tried.
@@ -93,10 +95,14 @@ package actor ServerLink {
   /// Pauses between attempts at a connection grow from the first to the second, then stay.
   static let retryDelays = (first: Duration.milliseconds(250), longest: Duration.seconds(15))
 
-  package init(endpoint: RPCEndpoint, servers: [String], identity: NodeIdentity, client: Client, log: Logger) {
+  package init(
+    endpoint: RPCEndpoint, servers: [String], identity: NodeIdentity, client: Client, log: Logger,
+    access: ClusterAccess? = nil
+  ) {
     (self.endpoint, self.identity) = (endpoint, identity)
     let complete = servers.map(ServerLink.withPort)
-    self.servers = complete
+    self.servers = (access?.servers ?? []).filter { !complete.contains($0) }.shuffled() + complete
+    self.access = access
     configured = Set(complete)
     self.client = client
     self.log = log
@@ -227,12 +233,19 @@ package actor ServerLink {
         if let error = error as? RPCError, error.code == .cancelled {
           log.info("going to another server", ["reason": error.message])
           isPlanned = true
+        } else if let error = error as? RPCError, error.code == .certificate, await access?.hasToken == true {
+          log.error(
+            "the servers lack the CA of this node's cluster: tasks keep running. Restore a snapshot with its keys there, or "
+              + "move this node with `serai setup join`", ["error": error.message])
         } else if let error = error as? RPCError, error.code == .certificate {
           log.error("no server is reachable until a certificate is replaced", ["error": error.message])
         } else if let error = error as? RPCError, error.code == .unauthenticated {
           log.error(
-            "the servers refuse this node: write the output of `serai node intro create` to client/intro_token.jwt in its "
-              + "data directory", ["error": error.message])
+            "the servers refuse this node: "
+              + (access == nil
+                ? "write the output of `serai node intro create` to client/intro_token.jwt in its data directory"
+                : "run `serai setup token -client` on a server, and the line that it prints on this machine"),
+            ["error": error.message])
         } else if let error = error as? RPCError, error.code == .permissionDenied {
           log.error(
             "the servers refuse this node: if its data directory was copied from another node, delete it here",
@@ -339,7 +352,9 @@ package actor ServerLink {
     var request = NodeRegisterRequest(node: node, secretID: identity.secretID, process: process)
     request.onlyIfKnown = onlyIfKnown
     request.introductionToken = await client.introductionToken()
+    if let access { request = await access.complete(request) }
     let answer: NodeHeartbeatResponse = try await Self.call(ClientRPC.register, request, over: connection)
+    try await access?.registered(answer, over: connection)
     var generator: SystemRandomNumberGenerator = SystemRandomNumberGenerator()
     acceptance = (Identifier(using: &generator), node, Clock.realtimeNanoseconds)
     learn(answer.servers)

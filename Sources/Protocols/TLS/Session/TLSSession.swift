@@ -13,6 +13,8 @@ public final class TLSSession {
     case client(serverName: String?, verifies: Bool)
     /// - `requiresCertificate`: the client must have a certificate of the CA.
     case server(requiresCertificate: Bool)
+    /// The client may come without a certificate. A certificate that it shows must be of the CA.
+    case serverWithOptionalCertificate
   }
 
   /// What GnuTLS reads from and writes to.
@@ -34,6 +36,8 @@ public final class TLSSession {
   private let protocols: TLSProtocols
   /// The peer is known and trusted; application data may flow.
   public private(set) var isEstablished = false
+  /// The peer has shown a certificate of the CA.
+  public private(set) var isPeerVerified: Bool = false
   /// The peer has said that it will send no more.
   public private(set) var hasEnded = false
   private var hasFinished = false
@@ -61,6 +65,7 @@ public final class TLSSession {
       }
     case .server(let requiresCertificate):
       gnutls_certificate_server_set_request(session, requiresCertificate ? GNUTLS_CERT_REQUIRE : GNUTLS_CERT_IGNORE)
+    case .serverWithOptionalCertificate: gnutls_certificate_server_set_request(session, GNUTLS_CERT_REQUEST)
     }
     gnutls_transport_set_ptr(session, Unmanaged.passUnretained(buffers).toOpaque())
     gnutls_transport_set_push_function(session) { pointer, bytes, count in
@@ -198,8 +203,10 @@ public final class TLSSession {
     switch side {
     case .client(_, verifies: false), .server(requiresCertificate: false): return
     case .client(let serverName, _): try verify(name: serverName, purpose: "1.3.6.1.5.5.7.3.1", "server")
-    case .server: try verify(name: nil, purpose: "1.3.6.1.5.5.7.3.2", "client")
+    case .serverWithOptionalCertificate where peerCertificates.isEmpty: return
+    case .server, .serverWithOptionalCertificate: try verify(name: nil, purpose: "1.3.6.1.5.5.7.3.2", "client")
     }
+    isPeerVerified = true
   }
 
   /// - Parameter purpose: the object identifier that the certificate's extended key usage must allow (RFC 5280 §4.2.1.12).

@@ -16,24 +16,31 @@ extension RPCConnection {
   func perform(_ event: ConnectionCore.Event) {
     switch event {
     case .established(let peer):
-      if let refusal = endpoint.refusal(of: peer, isEncrypted: isEncrypted, names: certificateNames) {
+      if let refusal = endpoint.refusal(of: self) {
         var more: [ConnectionCore.Event] = []
         state.withLock { $0.core.shutDown(refusal, events: &more) }
         flush()
         return perform(more)
       }
+      isAdmitted.store(true, ordering: .relaxed)
+      let isCertifiedServer = peer.role == .server && certificateNames.contains(RPCSecurity.serverName(in: peer.region))
+      isVouchedFor.store(isLocal || isCertifiedServer, ordering: .relaxed)
+
       let waiter = state.withLock { state in
         defer { state.established = nil }
-        isUnproven.store(state.core.side == .acceptor && !state.security.isEncrypted, ordering: .relaxed)
+        let isKnown = isLocal || state.security.hasPeerCertificate
+        isUnproven.store(state.core.side == .acceptor && !isKnown, ordering: .relaxed)
         return state.established
       }
       endpoint.established(self)
       waiter?.resume(returning: .success(peer))
     case .call(let id, let method, let body):
+      guard isAdmitted.load(ordering: .relaxed) else { return }
       let request = RPCRequest(method: method, body: body, connection: self)
       if !endpoint.directHandler(request, RPCReply(connection: self, id: id)) { serve(id, request) }
     case .answer(let id, let bytes): answer(id, .success(bytes))
     case .opened(let id, let method, let body, _):
+      guard isAdmitted.load(ordering: .relaxed) else { return }
       serveStream(id, RPCRequest(method: method, body: body, connection: self))
     case .data(let id, let bytes): state.withLock { $0.streams[id] }?.received(bytes)
     case .ended(let id): endStream(id)

@@ -52,12 +52,18 @@ public final class RPCConnection: Sendable {
 
   /// The address at the other end: "10.0.0.1:4647".
   public let remoteAddress: String
+  /// Whether it runs over a Unix socket, to a process of this host that `RPCConfiguration.trustsLocalPeer` has accepted.
+  public let isLocal: Bool
   /// The numeric host of `remoteAddress`.
   let remoteHost: String
   let endpoint: EndpointCore
   let state: Mutex<State>
   package let alarm: Alarm
-  /// Whether it was accepted without TLS and is open, and its peer has proved nothing; see `UnprovenPeers`.
+  /// Whether the handshake has ended without a refusal. Calls can arrive right behind a handshake that is refused.
+  let isAdmitted: Atomic<Bool> = Atomic(false)
+  /// Whether the peer is local, or a server whose certificate says so.
+  let isVouchedFor: Atomic<Bool> = Atomic(false)
+  /// Whether it was accepted without a certificate and is open, and its peer has proved nothing; see `UnprovenPeers`.
   let isUnproven: Atomic<Bool> = Atomic(false)
   /// `ConnectionCore.heldBytes` after the last input.
   let bytesInCore: Atomic<Int> = Atomic(0)
@@ -70,7 +76,8 @@ public final class RPCConnection: Sendable {
 
   /// - Parameter region: the region of the server that is connected to; nil for our own.
   init(
-    endpoint: EndpointCore, socket: Socket, address: SocketAddress, side: ConnectionCore.Side, region: String? = nil
+    endpoint: EndpointCore, socket: Socket, address: SocketAddress, side: ConnectionCore.Side, region: String? = nil,
+    isLocal: Bool = false
   ) throws(RPCError) {
     let configuration = endpoint.configuration
     let core = ConnectionCore(
@@ -80,8 +87,9 @@ public final class RPCConnection: Sendable {
     self.endpoint = endpoint
     remoteAddress = address.description
     remoteHost = address.host
+    self.isLocal = isLocal
     alarm = Alarm(core.nextTimer)
-    var settings: RPCSecurity? = endpoint.security
+    var settings: RPCSecurity? = isLocal ? nil : endpoint.security
     if let region, settings?.serverName != nil { settings?.serverName = RPCSecurity.serverName(in: region) }
     let security = try ConnectionSecurity(side, settings)
     state = Mutex(State(core: core, security: security, socket: socket, connecting: side == .initiator))

@@ -12,12 +12,15 @@ public struct RPCRequest: Sendable {
   public let body: [UInt8]
   /// Who asks; also the way to call back.
   public let connection: RPCConnection
+  /// Whether the caller is a trusted process of this host, or a server whose certificate says so.
+  public var isVouchedFor: Bool
 
   /// A request as it came, or as one that came inside of another.
   public init(method: String, body: [UInt8], connection: RPCConnection) {
     self.method = method
     self.body = body
     self.connection = connection
+    isVouchedFor = connection.isVouchedFor.load(ordering: .relaxed)
   }
 }
 
@@ -34,6 +37,8 @@ public struct RPCConfiguration: Sendable {
   public var security: RPCSecurity?
   /// Is told of each connection, either way, that ends because a certificate was refused. It must not block.
   public var onRefusedCertificate: (@Sendable (_ host: String, RPCError) -> Void)?
+  /// Judges the process at the other end of a connected Unix socket; see `RPCEndpoint.listenLocally`. Nil uses TCP alone.
+  public var trustsLocalPeer: (@Sendable (_ socket: Int32) -> Bool)?
 
   /// The defaults for an agent.
   public init(ourselves: RPCPeer) {
@@ -87,6 +92,18 @@ public final class RPCEndpoint: Sendable {
   /// - Returns: the port.
   @discardableResult
   public func listen(address: String, port: UInt16) throws(RPCError) -> UInt16 { try core.listen(address, port) }
+
+  /// Also listens for the processes of this host that dial an address, on a Unix socket that is named after it.
+  ///
+  /// There the kernel says who connects, so neither end needs a certificate. Loopback cannot do that: proxies and forwarded
+  /// ports carry the bytes of strangers over it.
+  public func listenLocally(as host: String, port: UInt16) throws(RPCError) { try core.listenLocally(host, port) }
+
+  /// From now on a server must be local or have a certificate, whichever end dials. Open connections stay.
+  public func refuseUnprovenServers(with refusal: RPCError) { core.refuseUnprovenServers(with: refusal) }
+
+  /// What peers are told about this agent.
+  public var ourselves: RPCPeer { core.configuration.ourselves }
 
   /// Connects to a peer and waits for the end of the handshake.
   ///
@@ -154,6 +171,8 @@ final class EndpointCore: Sendable {
     var acceptedIDs: Set<ObjectIdentifier> = []
     var closed = false
     var security: RPCSecurity?
+    /// What a server is told that comes over plain TCP; nil admits it.
+    var unprovenServerRefusal: RPCError?
   }
 
   let configuration: RPCConfiguration
@@ -190,16 +209,26 @@ final class EndpointCore: Sendable {
     set { state.withLock { $0.security = newValue } }
   }
 
-  /// Why a peer that has shown its certificate is not who it says it is; nil when there is nothing against it.
-  func refusal(of peer: RPCPeer, isEncrypted: Bool, names readNames: @autoclosure () -> [String]) -> RPCError? {
-    guard isEncrypted, security?.serverName != nil, peer.role == .server else { return nil }
+  func refuseUnprovenServers(with refusal: RPCError) { state.withLock { $0.unprovenServerRefusal = refusal } }
+
+  /// Why a peer that has finished its handshake is not who it says it is; nil when there is nothing against it.
+  func refusal(of connection: RPCConnection) -> RPCError? {
+    guard !connection.isLocal, let peer = connection.peer else { return nil }
+
+    guard connection.isEncrypted else {
+      // Whatever we dial is treated as a server, whichever role it claims.
+      let isDialled = connection.state.withLock { $0.core.side == .initiator }
+      return peer.role == .server || isDialled ? state.withLock { $0.unprovenServerRefusal } : nil
+    }
+
+    guard security?.serverName != nil, peer.role == .server else { return nil }
     let name = RPCSecurity.serverName(in: peer.region)
-    let names: [String] = readNames()
+    let names = connection.certificateNames
     guard !names.contains(name) else { return nil }
     return RPCError(
       .permissionDenied,
-      "\(peer.name) claims to be a server, but its certificate is for \(names.joined(separator: ", ")), not "
-        + "for \(name) (verify_server_hostname)")
+      "\(peer.name) claims to be a server, but its certificate is for "
+        + "\(names.isEmpty ? "no name" : names.joined(separator: ", ")), not for \(name) (verify_server_hostname)")
   }
 
   var connectionList: [RPCConnection] { state.withLock { $0.connections.values.filter { $0.peer != nil } } }
@@ -222,21 +251,68 @@ final class EndpointCore: Sendable {
     return bound.port
   }
 
+  func listenLocally(_ host: String, _ port: UInt16) throws(RPCError) {
+    guard let address = SocketAddress(host: host, port: port), let trusts = configuration.trustsLocalPeer else {
+      return
+    }
+    let socket: Socket
+    do throws(SystemError) { socket = Socket(try Self.localName(of: address).listen()) } catch {
+      throw .system(error.socketAction, "the local socket for \(address)", error.errno.rawValue)
+    }
+    let listener = try Listener(socket, on: reactor) { [self] peer, _ in
+      // Any other process sees the socket closed, and comes back over TCP.
+      if trusts(peer.descriptor) { accepted(peer, address, isLocal: true) }
+    }
+    state.withLock { $0.listeners.append(listener) }
+  }
+
+  /// An abstract name belongs to a network namespace, as the address does, and needs no directory.
+  private static func localName(of address: SocketAddress) throws(SystemError) -> SocketAddress {
+    try SocketAddress(path: "serai/rpc/\(address)", isAbstract: true)
+  }
+
+  /// Nil unless a trusted process of this host listens for `address`. Any user can take an abstract name.
+  private func dialLocally(_ address: SocketAddress) -> Socket? {
+    // For the address of another machine, the connection is refused.
+    guard let trusts = configuration.trustsLocalPeer, let dialled = try? Self.localName(of: address).startDial() else {
+      return nil
+    }
+    let socket = Socket(dialled)
+    return trusts(socket.descriptor) ? socket : nil
+  }
+
   func connect(_ address: SocketAddress, _ region: String?, _ timeout: Duration) async throws(RPCError) -> RPCConnection
   {
+    if let local = dialLocally(address) {
+      do throws(RPCError) {
+        let connection = try RPCConnection(
+          endpoint: self, socket: local, address: address, side: .initiator, isLocal: true)
+        return try await establish(connection, within: timeout)
+      } catch {
+        // A listener that does not trust this process closes the socket.
+        guard error.code == .unavailable else { throw error }
+      }
+    }
+
     let socket: Socket
     do throws(SystemError) { socket = Socket(try address.startDial(prepare: configuration.limits.tune)) } catch {
       throw .system(error.socketAction, address.description, error.errno.rawValue)
     }
     let connection = try RPCConnection(
       endpoint: self, socket: socket, address: address, side: .initiator, region: region)
+    return try await establish(connection, within: timeout)
+  }
+
+  private func establish(_ connection: RPCConnection, within timeout: Duration) async throws(RPCError) -> RPCConnection
+  {
     try add(connection, accepted: false)
     try connection.register()
     let timer = Task {
       // Cancelled as soon as the handshake is complete.
       guard await sleep(for: timeout), !Task.isCancelled else { return }
       connection.close(
-        RPCError(.deadlineExceeded, "connecting to \(address.description) took longer than \(timeout): is the host up?")
+        RPCError(
+          .deadlineExceeded, "connecting to \(connection.remoteAddress) took longer than \(timeout): is the host up?")
       )
     }
     defer { timer.cancel() }
@@ -246,14 +322,14 @@ final class EndpointCore: Sendable {
     return connection
   }
 
-  func accepted(_ socket: Socket, _ address: SocketAddress) {
+  func accepted(_ socket: Socket, _ address: SocketAddress, isLocal: Bool = false) {
     let host = address.host
     let limit = configuration.limits.maxConnectionsPerPeer
-    configuration.limits.tune(socket.descriptor)
+    if !isLocal { configuration.limits.tune(socket.descriptor) }
     // It fails only without memory; the peer sees the connection closed.
     guard
       let connection = try? RPCConnection(
-        endpoint: self, socket: socket, address: address, side: .acceptor)
+        endpoint: self, socket: socket, address: address, side: .acceptor, isLocal: isLocal)
     else { return }
     let isCrowded: () -> Bool = { limit > 0 && self.state.withLock { $0.accepted[host, default: 0] >= limit } }
     // Others behind the same address must not be locked out by handshakes that never end.

@@ -1,6 +1,6 @@
 public import TLS
 
-/// How an endpoint's connections are protected: each side has a certificate of the cluster's CA and demands one.
+/// How an endpoint's connections are protected. By default each side has a certificate of the cluster's CA and demands one.
 public struct RPCSecurity: Sendable {
   /// Our certificate and the CA.
   public var credentials: TLSCredentials
@@ -10,6 +10,10 @@ public struct RPCSecurity: Sendable {
   public var serverName: String?
   /// Connections without TLS are taken, too, while a cluster is moved to it (`rpc_upgrade_mode`).
   public var acceptsPlain = false
+  /// Our own connections are made without TLS, because other servers may not speak it yet.
+  public var dialsPlain: Bool = false
+  /// False also accepts a peer without a certificate. With `serverName` set, such a peer cannot be a server.
+  public var requiresCertificate: Bool = true
 
   /// Protection by these credentials.
   public init(credentials: TLSCredentials) { self.credentials = credentials }
@@ -44,6 +48,7 @@ enum ConnectionSecurity {
     }
     switch side {
     case .acceptor: self = .undecided(security)
+    case .initiator where security.dialsPlain: self = .plain
     case .initiator:
       self = try Self.translating { () throws(TLSError) in
         let session = try TLSSession(
@@ -56,6 +61,8 @@ enum ConnectionSecurity {
   }
 
   var isEncrypted: Bool { if case .encrypted = self { true } else { false } }
+
+  var hasPeerCertificate: Bool { if case .encrypted(let session, _) = self { session.isPeerVerified } else { false } }
 
   /// Whether the core's bytes may go out.
   var mayTalk: Bool {
@@ -71,10 +78,12 @@ enum ConnectionSecurity {
   mutating func receive(_ bytes: Span<UInt8>) throws(RPCError) -> Received {
     if case .undecided(let security) = self, bytes.count > 0 {
       if bytes[0] == Self.handshakeRecord {
+        let side: TLSSession.Side =
+          security.requiresCertificate ? .server(requiresCertificate: true) : .serverWithOptionalCertificate
         self = try Self.translating { () throws(TLSError) in
           .encrypted(
             try TLSSession(
-              .server(requiresCertificate: true), credentials: security.credentials, protocols: security.protocols),
+              side, credentials: security.credentials, protocols: security.protocols),
             serverName: security.serverName)
         }
       } else {

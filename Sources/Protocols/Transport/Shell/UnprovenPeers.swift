@@ -1,6 +1,6 @@
 internal import Locks
 
-/// Bounds what an endpoint holds for peers that have proved nothing: those that connect without TLS, until the application calls
+/// Bounds what an endpoint holds for peers that have proved nothing: those that connect without a certificate, until the application calls
 /// `RPCConnection.markProven`.
 ///
 /// A newcomer is never refused, since stalled messages could then lock everybody out. Room is made at the cost of the address that

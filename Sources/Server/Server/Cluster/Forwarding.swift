@@ -126,6 +126,7 @@ extension Subsystem {
         var call = ForwardedCall()
         call.method = request.method
         call.body = Blob(request.body)
+        call.isVouchedFor = request.isVouchedFor
         return try await leader.call(method: ServerRPC.forward, body: Binary.encode(call), timeout: Self.requestTimeout)
       }
     } catch let error as ServerError {

@@ -155,7 +155,7 @@ public struct Joining: Subsystem {
       if !Task.isCancelled, silent.goesOn(server.id) {
         logger.warn(
           "a server in the gossip pool does not answer and cannot join until it does: check that its RPC "
-            + "port is reachable at this address and that both have the same `tls` settings",
+            + "port is reachable at this address and that it has joined with a token or has the same `tls` settings",
           ["name": server.name, "address": server.rpcAddress, "error": "\(error)"])
       }
       return nil

@@ -33,6 +33,9 @@ enum ServerRPC {
   /// `ReplicationWait` → nothing, once the leader has copied that much of the authoritative region.
   static let waitForCopy: String = "Server.WaitForCopy"
 
+  /// Nothing → `Enrolment.Answer` with the CA alone, for another region while the regions close.
+  static let shareCA: String = "Server.ShareCA"
+
   /// The longest message of the consensus: the largest entry and room for what is around it.
   static let maximumMessageBytes = 64 << 20
 }
@@ -41,10 +44,13 @@ enum ServerRPC {
 struct ForwardedCall: Record {
   var method = ""
   var body = Blob([])
+  /// `RPCRequest.isVouchedFor` at the server that the client is connected to.
+  var isVouchedFor: Bool = false
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Method", &method)
     v.field(2, "Body", &body)
+    v.field(165, "IsVouchedFor", &isVouchedFor)
   }
 }
 

@@ -1,3 +1,4 @@
+internal import ClusterTrust
 public import Codec
 internal import Log
 public import Model
@@ -7,7 +8,8 @@ internal import Transport
 /// The `client_introduction` block: what a node must show when it first registers.
 public struct IntroductionConfiguration: Record {
   /// What happens to a node without a valid token: `none` admits it, `warn` also logs it, `strict` refuses it. Empty is
-  /// `warn` for a node that shows a token, which is then meant to be valid, and `none` for others.
+  /// `warn` for a node that shows a token, which is then meant to be valid, and `none` for others. A closed cluster refuses a
+  /// node of another machine in any case.
   public var enforcement: String = ""
   /// The lifetime of a token for which none is asked.
   public var defaultLifetime: Nanoseconds = .minutes(5)
@@ -67,16 +69,22 @@ extension IdentityEndpoints {
 
   /// Throws if the node needs an introduction and has none. A registered node needs one only to enter another pool; its secret
   /// is checked when its entry is applied.
-  func requireIntroduction(_ request: NodeRegisterRequest) async throws(RPCError) {
+  /// - Parameter isVouchedFor: the node runs on a server's machine, and an operator has started it.
+  func requireIntroduction(_ request: NodeRegisterRequest, isVouchedFor: Bool) async throws(RPCError) {
     let enforcement: String = configuration.introduction.enforcement
-    if enforcement == "none" || enforcement.isEmpty && request.introductionToken.isEmpty { return }
+    let isRequired: Bool = enforcement == "strict" || configuration.gate?.mode == .closed && !isVouchedFor
+    if !isRequired, enforcement == "none" || enforcement.isEmpty && request.introductionToken.isEmpty { return }
     let node: Node = request.node
     let known: Node? = await core.node(node.id)
     if let known, Self.pool(of: known) == Self.pool(of: node) { return }
     // It is told that it is unknown here.
     if known == nil, request.onlyIfKnown { return }
-    guard let problem = problem(with: request.introductionToken, for: node) else { return }
-    guard enforcement == "strict" else {
+    guard var problem = problem(with: request.introductionToken, for: node) else { return }
+    if !request.joinToken.isEmpty {
+      guard let other = problemWithJoinToken(of: request) else { return }
+      problem += ", and \(other)"
+    }
+    guard isRequired else {
       // An agent that is both server and client has nobody to be introduced by.
       if "\(node.name).\(configuration.region)" == configuration.name { return }
       logger.warn(
@@ -104,5 +112,5 @@ extension IdentityEndpoints {
       ? nil : "its token is for the node \"\(name)\", not \"\(node.name)\""
   }
 
-  private static func pool(of node: Node) -> Name { Name(node.nodePool.isEmpty ? "default" : node.nodePool) }
+  static func pool(of node: Node) -> Name { Name(node.nodePool.isEmpty ? "default" : node.nodePool) }
 }

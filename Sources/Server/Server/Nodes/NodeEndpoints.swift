@@ -113,10 +113,13 @@ public struct NodeEndpoints: Subsystem {
     -> (evaluations: [Identifier], index: UInt64, lostData: [NodeData])
   {
     let lostData = await clients.data(onNode: id).filter { $0.role != .spare }
+    let lastPassExpiry = now + IdentityEndpoints.passLifetime
     let applied = try await core.propose { state throws(ServerError) in
       guard state.node(id) != nil else { throw ServerError(.notFound, "node not found") }
       var payload = NodeDeregistration()
       payload.nodes = [id]
+      // Without a CA there are no passes.
+      if state.clusterCA != nil { payload.revokedUntil = lastPassExpiry }
       var random = RandomSource()
       payload.evaluations = nodeEvaluations(id, state, random: &random.bits)
       return .nodeDeregistration(payload)

@@ -21,7 +21,9 @@ struct NodeRPC: Subsystem {
       try await clients.refuseCopy(registration)
     }
     let bytes = try await asLeader(request, isForwarded: isForwarded) {
-      Binary.encode(try await registerNode(registration))
+      var answer = try await registerNode(registration, isVouchedFor: request.isVouchedFor)
+      answer.pass = try identities.pass(for: registration)
+      return Binary.encode(answer)
     }
     let connection = isForwarded ? nil : request.connection
     return try await answered(bytes, registration.node.id, connection, process: registration.process)
@@ -113,7 +115,7 @@ struct NodeRPC: Subsystem {
     return node
   }
 
-  private func registerNode(_ request: NodeRegisterRequest) async throws -> NodeHeartbeatResponse {
+  private func registerNode(_ request: NodeRegisterRequest, isVouchedFor: Bool) async throws -> NodeHeartbeatResponse {
     guard !request.node.id.isNone, !request.secretID.isNone else {
       throw RPCError(.invalid, "node registration requires an ID and a secret")
     }
@@ -122,7 +124,7 @@ struct NodeRPC: Subsystem {
       throw RPCError(
         .invalid, "node pool \"all\" is reserved, because it contains every node: set another node_pool")
     }
-    try await identities.requireIntroduction(request)
+    try await identities.requireIntroduction(request, isVouchedFor: isVouchedFor)
     var node: Node = request.node
     (node.secretID, node.status) = (request.secretID, .ready)
     // All clients of a server that fails come at once, and have nothing new to say.

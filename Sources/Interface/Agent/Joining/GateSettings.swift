@@ -1,0 +1,57 @@
+internal import Async
+internal import ClusterTrust
+internal import Fingerprint
+internal import Glibc
+internal import Linux
+internal import LocalPeers
+internal import Log
+internal import Membership
+internal import Transport
+
+/// How an agent without `tls { rpc = true }` protects RPC.
+extension Settings {
+  /// For `RPCConfiguration.trustsLocalPeer`.
+  var trustsLocalPeer: (@Sendable (Int32) -> Bool)? {
+    if configuration.tls.enableRPC { return nil }
+    return { socket in
+      // An agent's client reaches its own server also where the agent is no operator, as inside a task.
+      LocalProcess(peerOf: socket).map { $0.pid == getpid() || Operators.includes($0) } ?? false
+    }
+  }
+
+  /// Protects a server's endpoint, which must not listen yet. Nil if the `tls` block does that.
+  func gate(for endpoint: RPCEndpoint, serverPath: String, logPath: String) throws(ConfigurationError) -> ServerGate? {
+    if configuration.tls.enableRPC { return nil }
+    let pool = PoolFiles(folder: serverPath)
+    return try ConfigurationError.wrapping("failed to load the cluster's CA from \(serverPath)") {
+      try ServerGate(
+        TrustFiles(folder: serverPath), endpoint: endpoint, isOpen: joinsOpenly, isBlank: !Files.exists(logPath),
+        hadPeers: pool.hasPeers, gossipKeys: { try pool.keys() })
+    }
+  }
+
+  /// Lets the operator's agents on this machine connect without a token, at each address that the server listens on.
+  func listenLocally(_ endpoint: RPCEndpoint, port: UInt16, logger: Logger) {
+    if joinsOpenly { return }
+    let hosts = Self.isEverywhere(rpcHost) ? InterfaceAddress.ofThisHost().map(\.address) : [rpcHost]
+    for host in Set(hosts) {
+      do { try endpoint.listenLocally(as: host, port: port) } catch {
+        logger.warn("other agents of this machine need a join token", ["error": error.message])
+      }
+    }
+  }
+}
+
+extension ServerGate {
+  /// Tells the pool which CA this server has. An open server says nothing, because it must keep the others from closing.
+  var tags: [String: String] { mode == .open ? [:] : ca.map { [Membership.caTag: $0.id] } ?? [:] }
+
+  /// Calls `publish` now and after each change of `tags`, until the task is cancelled.
+  func watchTags(_ publish: () -> Void) async {
+    while !Task.isCancelled {
+      let mark = changes.mark
+      publish()
+      _ = await changes.wait(after: mark)
+    }
+  }
+}

@@ -1,0 +1,81 @@
+internal import Async
+internal import ClusterTrust
+internal import Codec
+internal import Linux
+internal import Locks
+internal import Net
+internal import Server
+internal import Transport
+
+/// The new server's end of `Enrolment`.
+struct ServerEnrolment: Sendable {
+  let token: JoinToken
+  let invitation: JoinToken.Invitation
+
+  /// The machines of a cluster are often set up at once, so the issuer may still be starting.
+  private static let patience: Duration = .seconds(300)
+
+  private var issuerAddress: String { token.fields.servers.first ?? "" }
+
+  /// This machine's address on the network that leads to the issuer; nil if the token names it by DNS.
+  var ownAddress: String? {
+    guard let place = HostPort(issuerAddress, defaultPort: 0),
+      let socket = try? SocketAddress(host: place.host, port: place.port)?.startDial(.datagram)
+    else { return nil }
+    return try? SocketAddress(boundTo: socket.number).host
+  }
+
+  /// Trades the token for the cluster's keys. Blocks, so it is for a command's main thread.
+  /// - Parameter onWait: told once why the issuer does not answer yet.
+  func run(onWait: @escaping @Sendable (String) -> Void) throws -> Enrolment.Answer {
+    let outcome = Mutex<Result<Enrolment.Answer, any Error>>(.failure(CancellationError()))
+    let done = Semaphore()
+    Task {
+      do {
+        let answer = try await ask(onWait: onWait)
+        outcome.withLock { $0 = .success(answer) }
+      } catch {
+        outcome.withLock { $0 = .failure(error) }
+      }
+      done.signal()
+    }
+    done.wait()
+    return try outcome.withLock { $0 }.get()
+  }
+
+  private func ask(onWait: (String) -> Void) async throws -> Enrolment.Answer {
+    let ourselves = RPCPeer(role: .tool, region: invitation.issuerRegion, name: Settings.hostName())
+    var configuration = RPCConfiguration(ourselves: ourselves)
+    configuration.security = try token.security(forServersOf: invitation.issuerRegion)
+    // The command ends right after this call, and its endpoint with it.
+    let endpoint = try RPCEndpoint(configuration: configuration) { _ in
+      throw RPCError(.unimplemented, "this is no agent")
+    }
+
+    var request = Enrolment.Request()
+    request.token = token.text
+    request.attempt = .random()
+
+    let deadline = ContinuousClock.now + Self.patience
+    var hasWaited = false
+    while true {
+      do {
+        let connection = try await endpoint.connect(to: issuerAddress)
+        let bytes = try await connection.call(
+          method: Enrolment.method, body: Binary.encode(request), timeout: .seconds(30))
+        return try Binary.decode(Enrolment.Answer.self, fromPeer: bytes)
+      } catch let error as RPCError where error.code == .permissionDenied || error.code == .certificate {
+        throw ConfigurationError(
+          "\(issuerAddress) cannot be joined with this token: \(error.message). Make another with "
+            + "`serai setup token -server` on a server")
+      } catch {
+        guard .now < deadline else {
+          throw ConfigurationError("the server at \(issuerAddress) did not answer: \(error)")
+        }
+        if !hasWaited { onWait("Waiting for the server at \(issuerAddress), whose agent must be started: \(error)") }
+        hasWaited = true
+        await sleep(for: .seconds(1))
+      }
+    }
+  }
+}

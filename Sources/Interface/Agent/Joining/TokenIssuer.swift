@@ -1,0 +1,70 @@
+internal import ClusterTrust
+internal import Codec
+internal import Linux
+internal import Membership
+internal import Model
+internal import Server
+
+/// Makes join tokens from a server's files, without asking its agent.
+struct TokenIssuer {
+  static let defaultLifetime: Nanoseconds = .hours(24)
+
+  private let settings: Settings
+  private let ca: ClusterCA
+  private let serverID: Identifier
+  private let lifetime: Nanoseconds
+
+  /// - Parameter lifetime: zero makes tokens that do not expire.
+  init(_ settings: Settings, ca: ClusterCA, serverFolder: String, lifetime: Nanoseconds = defaultLifetime) throws {
+    self.settings = settings
+    self.ca = ca
+    self.lifetime = lifetime
+    serverID = try ServerIdentity.loadOrMake(in: serverFolder)
+  }
+
+  /// A token for any number of clients.
+  func clientToken(pool: String) throws -> JoinToken {
+    var fields = commonFields()
+    fields.nodePool = pool
+    return try JoinToken(.client, fields, signedBy: ca)
+  }
+
+  /// A token for one server.
+  /// - Parameter newRegion: a region that this server is to begin with others; nil for the issuer's own.
+  func serverToken(newRegion: (name: String, servers: Int)? = nil) throws -> JoinToken {
+    let configuration = settings.configuration
+    let section = configuration.server
+    var invitation = JoinToken.Invitation()
+    invitation.issuer = serverID
+    invitation.issuerRegion = configuration.region
+    invitation.gossipAddress = settings.listeners.serf
+    invitation.authoritativeRegion =
+      section.authoritativeRegion.isEmpty ? configuration.region : section.authoritativeRegion
+    // A second server that expects one would begin a cluster of its own.
+    invitation.bootstrapExpect = newRegion?.servers ?? (section.bootstrapExpect == 1 ? 0 : section.bootstrapExpect)
+
+    var fields = commonFields()
+    fields.region = newRegion?.name ?? configuration.region
+    fields.invitation = invitation
+    return try JoinToken(.server, fields, signedBy: ca)
+  }
+
+  private func commonFields() -> JoinToken.Fields {
+    var fields = JoinToken.Fields()
+    fields.id = .random()
+    fields.region = settings.configuration.region
+    fields.servers = [settings.advertisedRPC(port: UInt16(clamping: settings.configuration.ports.rpc))]
+    fields.enforcesACLs = settings.configuration.acl.enabled == true
+    if lifetime != .zero { fields.expiry = Timestamp(nanoseconds: Clock.realtimeNanoseconds) + lifetime }
+    return fields
+  }
+}
+
+extension JoinToken {
+  /// The line to paste, after a comment with what `setup revoke` needs.
+  var instruction: String {
+    let machines = role == .server ? "One server" : "Any number of clients"
+    let end = fields.expiry.map { "until \(Timestamp(nanoseconds: $0.nanoseconds / 1_000_000_000 * 1_000_000_000))" }
+    return "# \(machines), \(end ?? "until it is revoked"). ID \(fields.id)\nsudo serai setup join \(text)"
+  }
+}

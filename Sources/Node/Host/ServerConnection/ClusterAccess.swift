@@ -1,0 +1,102 @@
+internal import Async
+package import ClientConfig
+internal import ClusterTrust
+internal import Linux
+package import Log
+internal import Model
+package import Storage
+package import Transport
+internal import Workload
+
+/// The join token of a client, which says which servers it trusts and lets it register.
+///
+/// The first token comes from `serai setup join`, or by the ways of an introduction token. The servers replace it with a pass for
+/// this node alone. A client that has either never speaks plain TCP.
+package actor ClusterAccess {
+  private var token: JoinToken?
+  private let path: String
+  private let region: String
+  private let endpoint: RPCEndpoint
+  private let store: ClientStore
+  private let log: Logger
+  private var hasRegistered: Bool = false
+  /// Servers that the token names, to try besides the configured ones.
+  package nonisolated let servers: [String]
+
+  /// Reads the token and protects the endpoint. Call it before the node's identity is loaded.
+  /// - Returns: nil for an agent that is a server or has a `tls` block, which has its own certificate.
+  package static func open(
+    _ configuration: ClientConfiguration, endpoint: RPCEndpoint, store: ClientStore, log: Logger
+  ) async throws -> ClusterAccess? {
+    guard endpoint.ourselves.role == .client, endpoint.security == nil else { return nil }
+
+    let path = JoinToken.path(inClientFolder: configuration.stateDirectory)
+    let stored = try await BlockingPool.node.run { Files.exists(path) ? try Files.readText(path) : nil }
+    let given = await IntroductionToken(configuration).read(log: log)
+    let text = stored ?? (JoinToken.resembles(given) ? given : nil)
+    let token = text.flatMap { JoinToken($0) }
+    // A server's token would hand the cluster's keys to whoever reads the node's files.
+    if text != nil, token == nil || token?.role == .server {
+      throw RPCError(
+        .invalid,
+        "\(stored == nil ? "the introduction token" : path) is not a client's whole join token: make one with "
+          + "`serai setup token -client` on a server")
+    }
+
+    if let token {
+      endpoint.security = try token.security(forServersOf: configuration.region)
+      if token.role == .client { try await NodeIdentity.discardIfUnregistered(store) }
+    }
+    return ClusterAccess(token, path: path, configuration, endpoint: endpoint, store: store, log: log)
+  }
+
+  private init(
+    _ token: JoinToken?, path: String, _ configuration: ClientConfiguration, endpoint: RPCEndpoint, store: ClientStore,
+    log: Logger
+  ) {
+    self.token = token
+    self.path = path
+    self.endpoint = endpoint
+    self.store = store
+    self.log = log
+    region = configuration.region
+    // The operator's list goes before a pass, but not before a new token, which may be for another cluster.
+    servers = token?.role == .client || configuration.servers.isEmpty ? token?.fields.servers ?? [] : []
+  }
+
+  /// Whether the servers must have a certificate of the token's CA.
+  var hasToken: Bool { token != nil }
+
+  /// Adds the token to a registration.
+  func complete(_ request: NodeRegisterRequest) -> NodeRegisterRequest {
+    var complete = request
+    complete.keepsPass = true
+    complete.joinToken = token?.text ?? ""
+    // Once there is a pass, the token that it replaced must not bring a purged node back.
+    if JoinToken.resembles(request.introductionToken) { complete.introductionToken = "" }
+    return complete
+  }
+
+  /// Stores what an accepted registration has brought.
+  /// - Throws: `.cancelled` if the connection is plain and the servers offer TLS, so that the client connects again.
+  func registered(_ answer: NodeHeartbeatResponse, over connection: RPCConnection) async throws(RPCError) {
+    // A full disk must not keep the node from its servers. The next registration tries again.
+    do {
+      if !hasRegistered { try await NodeIdentity.noteRegistration(store) }
+      hasRegistered = true
+      guard let pass = JoinToken(answer.pass) else { return }
+
+      let security = try pass.security(forServersOf: region)
+      try await BlockingPool.node.run { [path] in try Files.replace(path, with: Array(pass.text.utf8), durable: true) }
+      token = pass
+      endpoint.security = security
+    } catch {
+      return log.warn("failed to store this node's pass", ["path": path, "error": "\(error)"])
+    }
+
+    if connection.isEncrypted || connection.isLocal { return }
+    let reason = RPCError(.cancelled, "the servers use TLS from now on")
+    connection.close(reason)
+    throw reason
+  }
+}

@@ -1,0 +1,76 @@
+internal import BaseEncoding
+internal import Digests
+internal import Linux
+internal import TLS
+public import Transport
+
+/// The certificate authority that servers manage by themselves, for RPC.
+///
+/// It is nothing but a private key, which every server has. Certificates are made from it in memory when they are needed. They
+/// never expire: whoever has a server's certificate also has this key, so an expiry would protect nothing, and a wrong clock
+/// would split the cluster.
+public struct ClusterCA: Sendable, Equatable {
+  /// As PEM.
+  public let key: [UInt8]
+  /// Tells two CAs apart, and is no secret.
+  public let id: String
+
+  /// Certificates are valid from 1970 into the tenth millennium.
+  private static let validity: (start: Int, days: Int) = (start: 86_400, days: 2_900_000)
+
+  /// The CA that has this key.
+  public init(key: [UInt8]) throws {
+    self.key = key
+    id = Base16.text(try Digest.hmac(Array("id".utf8), key: key, .sha256).prefix(8))
+  }
+
+  /// A new CA.
+  public static func generate() throws -> ClusterCA { try ClusterCA(key: try KeyAlgorithm.ecdsa.generate()) }
+
+  /// The certificate that clients trust, as PEM. Each call makes another serial number; verifiers go by the name and the key.
+  public func certificate() throws -> [UInt8] { try signer().certificate }
+
+  /// The mutual TLS of a server, with a new certificate. Clients need none: they show their node's secret inside.
+  /// - Parameter previous: stays trusted and vouches for this CA, so that machines that have missed the change still connect.
+  public func serverSecurity(region: String, previous: ClusterCA? = nil) throws -> RPCSecurity {
+    let name = RPCSecurity.serverName(in: region)
+    var subject = Self.subject(name)
+    subject.dnsNames = [name]
+
+    let signer = try signer()
+    let own = try CertificateAndKey.certify(
+      try KeyAlgorithm.ecdsa.generate(), as: subject, isAuthority: false, issuer: signer)
+    var trusted = signer.certificate
+    var chain = own.certificate
+    if let previous = try previous?.signer() {
+      trusted += previous.certificate
+      chain += try self.signer(certifiedBy: previous).certificate
+    }
+
+    var security = RPCSecurity(credentials: try TLSCredentials(authority: trusted, certificate: chain, key: own.key))
+    security.serverName = name
+    security.requiresCertificate = false
+    return security
+  }
+
+  /// The code that proves that a holder of this CA has written `message`.
+  func authenticationCode(of message: [UInt8]) throws -> [UInt8] {
+    try Digest.hmac(Array("join token".utf8) + message, key: key, .sha256)
+  }
+
+  private func signer(certifiedBy issuer: CertificateAndKey? = nil) throws -> CertificateAndKey {
+    try CertificateAndKey.certify(key, as: Self.subject("Serai CA \(id)"), isAuthority: true, issuer: issuer)
+  }
+
+  private static func subject(_ name: String) -> CertificateSubject {
+    CertificateSubject(commonName: name, days: validity.days, now: validity.start)
+  }
+}
+
+extension ClusterCA {
+  /// Nil if there is no such file.
+  init?(file path: String) throws {
+    guard Files.exists(path) else { return nil }
+    try self.init(key: try Files.read(path))
+  }
+}
