@@ -442,13 +442,13 @@ let testTargets: [Target] = [
     "Core/SchedulerTests",
     ["Codec", "Explain", "Model", "PlanValidation", "Scheduler", "State", "TestJobfiles", "TestKit", "TestOracles"]),
 
-  tests("Server/ClusterTrustTests"),
+  tests("Server/ClusterTrustTests", ["ClusterTrust", "Codec", "TestKit", "Transport"]),
   tests("Server/MembershipTests", ["Codec", "Gossip", "Linux", "Log", "Membership", "Model", "TestKit", "Transport"]),
   tests(
     "Server/ServerTests",
     [
-      "ACL", "Async", "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica", "Scheduler",
-      "Server", "ServerConnection", "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
+      "ACL", "Async", "ClusterTrust", "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica",
+      "Scheduler", "Server", "ServerConnection", "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
     ]),
 
   tests("Node/Sandbox/IsolationTests", ["Isolation", "Linux", "TestKit"]),
@@ -546,9 +546,9 @@ let testTargets: [Target] = [
   tests(
     "IntegrationTests",
     [
-      "ACL", "API", "Async", "BaseEncoding", "CTunnel", "Client", "Codec", "HTTP", "Images", "Isolation",
-      "IsolationAttempts", "Linux", "Log", "Model", "Net", "SeededRandom", "Server", "Simulation", "TestKit",
-      "Transport",
+      "ACL", "API", "Async", "BaseEncoding", "CTunnel", "Client", "ClusterTrust", "Codec", "HTTP", "Images",
+      "Isolation", "IsolationAttempts", "Linux", "Log", "Model", "Net", "SeededRandom", "Server", "Simulation",
+      "TestKit", "Transport",
     ], path: "Tests/Integration"),
   tests(
     "SupervisorTests", ["Async", "Isolation", "IsolationAttempts", "Linux", "Supervisor", "TestKit"],

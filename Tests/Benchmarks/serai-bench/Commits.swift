@@ -127,6 +127,7 @@ struct CommitServers {
           enabled            = true
           bootstrap_expect   = \(count)
           variables_key_file = "\(folder)/key"
+          client_introduction { enforcement = "none" }
           server_join {
             retry_join     = [\(others)]
             retry_interval = "200ms"

@@ -33,6 +33,7 @@ final class ServerProcess: Sendable {
       server {
         enabled          = true
         bootstrap_expect = 1
+        client_introduction { enforcement = "none" }
       }
 
       """

@@ -177,6 +177,8 @@ import Testing
       "serai server force-leave": "MembershipTests, ClusterTests", "serai operator raft remove-peer": "ClusterTests",
       "serai tls status": "RunbookTests", "serai ui": "Tests/UI", "serai -autocomplete-install": "ToolTests",
       "serai node end-hold": "NodeLossTests",
+      "serai setup found": "JoinTests", "serai setup token": "JoinTests", "serai setup join": "JoinTests",
+      "serai setup revoke": "JoinTests",
     ]
     let inline = manual.sections.flatMap(\.inline)
     for text in inline where text.contains("serai ") {

@@ -165,7 +165,7 @@ import Transport
   /// The calls of a node that runs nothing. Every other round closes the connection instead of cancelling the call.
   private func methodCallers(_ target: NumericTarget) async throws -> [HangUp] {
     let endpoint = try RPCEndpoint(
-      configuration: RPCConfiguration(ourselves: RPCPeer(role: .server, region: "global", name: "test.global")),
+      configuration: .localServer,
       handler: { _ in [] })
     target.agent.scratch.atEnd { await endpoint.close() }
     let lasting = try await endpoint.connect(to: target.agent.rpcAddress)

@@ -164,7 +164,7 @@ extension NumericFieldTests {
     let headers = try Self.headers()
     try await NumericTarget.with { target in
       let endpoint = try RPCEndpoint(
-        configuration: RPCConfiguration(ourselves: RPCPeer(role: .server, region: "global", name: "test.global")),
+        configuration: .localServer,
         handler: { _ in [] })
       target.agent.scratch.atEnd { await endpoint.close() }
       let connection: RPCConnection = try await endpoint.connect(to: target.agent.rpcAddress)

@@ -54,7 +54,8 @@ struct MixedClusterTests {
   /// must not do so either until it is upgraded. With a later release all do both.
   @Test func whatTheReleaseAppliesDifferentlyWaitsForTheLastServer() async throws {
     try await Scratch.with { scratch in
-      let group = try ServerGroup(scratch, 3)
+      // New servers admit a server of the release only if they are open.
+      let group = try ServerGroup(scratch, 3, serverSettings: #"client_introduction { enforcement = "none" }"#)
       let (leader, old) = (group.servers[0], group.servers[2])
       old.use(program: "\(try #require(releasedPrograms))/serai")
       try await group.start()

@@ -17,12 +17,14 @@ struct ServerEnrolment: Sendable {
 
   private var issuerAddress: String { token.fields.servers.first ?? "" }
 
-  /// This machine's address on the network that leads to the issuer; nil if the token names it by DNS.
+  /// This machine's address on the network that leads to the issuer. Nil if the agent advertises that by default, or
+  /// the token has a DNS name.
   var ownAddress: String? {
     guard let place = HostPort(issuerAddress, defaultPort: 0),
       let socket = try? SocketAddress(host: place.host, port: place.port)?.startDial(.datagram)
     else { return nil }
-    return try? SocketAddress(boundTo: socket.number).host
+    let own = try? SocketAddress(boundTo: socket.number).host
+    return own == OwnAddress.outgoing ? nil : own
   }
 
   /// Trades the token for the cluster's keys. Blocks, so it is for a command's main thread.

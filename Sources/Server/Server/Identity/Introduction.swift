@@ -67,8 +67,7 @@ extension IdentityEndpoints {
     ])
   }
 
-  /// Throws if the node needs an introduction and has none. A registered node needs one only to enter another pool; its secret
-  /// is checked when its entry is applied.
+  /// Throws if the node needs an introduction and has none. A registered node needs one only to enter another pool.
   /// - Parameter isVouchedFor: the node runs on a server's machine, and an operator has started it.
   func requireIntroduction(_ request: NodeRegisterRequest, isVouchedFor: Bool) async throws(RPCError) {
     let enforcement: String = configuration.introduction.enforcement
@@ -76,7 +75,10 @@ extension IdentityEndpoints {
     if !isRequired, enforcement == "none" || enforcement.isEmpty && request.introductionToken.isEmpty { return }
     let node: Node = request.node
     let known: Node? = await core.node(node.id)
-    if let known, Self.pool(of: known) == Self.pool(of: node) { return }
+    // The secret counts here too: the node may be collected before the entry is applied, which would then admit a stranger.
+    if let known, known.secretID.isSameSecret(as: request.secretID), Self.pool(of: known) == Self.pool(of: node) {
+      return
+    }
     // It is told that it is unknown here.
     if known == nil, request.onlyIfKnown { return }
     guard var problem = problem(with: request.introductionToken, for: node) else { return }

@@ -58,13 +58,13 @@ extension IdentityEndpoints {
 
   /// Gives a new server the cluster's keys for its token.
   func enrol(_ call: RPCRequest) async throws -> Enrolment.Answer {
-    let request: Enrolment.Request = try call.decoded()
     func refusal(_ reason: String) -> RPCError {
       logger.warn("refused a new server", ["peer": call.connection.remoteAddress, "reason": reason])
       return RPCError(.permissionDenied, "the server is not admitted: \(reason)")
     }
 
     guard call.connection.isEncrypted else { throw refusal("it did not connect over TLS") }
+    let request: Enrolment.Request = try call.decoded()
     guard let gate = configuration.gate, let token = JoinToken(request.token), token.role == .server,
       !request.attempt.isNone
     else { throw refusal("it has no server's join token") }

@@ -27,6 +27,7 @@ import Testing
     // The header of a configuration block.
     if span.hasPrefix("plugin \"") { return nil }
     // What other modules carry out has tests there.
+    if ["found", "token", "join"].contains(where: { words.starts(with: ["setup", $0]) }) { return nil }
     guard let first = words.first, !["agent", "config", "doctor"].contains(first), !span.contains("{"),
       !span.contains(" = ")
     else {

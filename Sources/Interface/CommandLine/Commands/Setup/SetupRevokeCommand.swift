@@ -3,8 +3,8 @@ internal import HTTP
 let setupRevoke: Command = Command(
   path: ["setup", "revoke"], arguments: "<token ID>", summary: "Revoke a join token",
   details: """
-    The token admits no further machine. Those that have joined stay: remove them
-    with `node purge`. `setup token` has printed the ID. Needs a management token.
+    The token admits no further machine. Those that have joined stay until they
+    are purged. `setup token` has printed the ID. Needs a management token.
     """
 ) { invocation in
   let id = try invocation.onlyArgument()

@@ -1,0 +1,191 @@
+import ClusterTrust
+import Codec
+import Linux
+import TestKit
+import Testing
+
+/// Machines in network namespaces of their own, which are strangers to each other until they are given a token.
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(20))) struct JoinTests {
+  private func withMachines(_ count: Int, _ body: (Scratch, [JoiningMachine]) async throws -> Void) async throws {
+    try await Scratch.with { scratch in
+      let network = try await TunnelNetwork(scratch, count)
+      try await body(scratch, try (1...count).map { try JoiningMachine(scratch, network, $0) })
+    }
+  }
+
+  private func server(expect: Int, joining other: JoiningMachine, _ more: String = "") -> String {
+    """
+    server {
+      enabled          = true
+      bootstrap_expect = \(expect)
+      \(more)
+      server_join {
+        retry_join     = ["\(other.address)"]
+        retry_interval = "200ms"
+      }
+    }
+    """
+  }
+
+  private func client(of server: JoiningMachine) -> String {
+    "client {\n enabled = true\n servers = [\"\(server.address)\"]\n}"
+  }
+
+  @Test func threeServersAndAClientTakeOneCommandEach() async throws {
+    try await withMachines(4) { _, machines in
+      let (first, worker) = (machines[0], machines[3])
+      let tokens = try await first.setup("found").joinTokens
+      try #require(tokens.count == 3)
+      try await first.start()
+      for (machine, token) in zip(machines[1...2], tokens) { try await machine.join(token) }
+
+      let reused = try await worker.setup("join", tokens[0])
+      #expect(reused.code == 1 && reused.errors.contains("used before"), "\(reused)")
+      try await worker.join(tokens[2])
+      try await first.waitForVoters(3)
+      try await first.waitForNodes(machines)
+      #expect(!machines.contains { $0.log.contains("SECURITY") || $0.log.contains("not encrypted") })
+
+      // The worker's token named only the first server, and its pass names all.
+      try await worker.start()
+      try await worker.waitForLog(" registered")
+      try await first.stop()
+      try await worker.start()
+      try await worker.waitForLog(" registered")
+    }
+  }
+
+  @Test func agentsWithPlainFilesWaitUntilTheyAreGivenTokens() async throws {
+    try await withMachines(3) { _, machines in
+      let (first, second, worker) = (machines[0], machines[1], machines[2])
+      try first.configure(server(expect: 1, joining: first))
+      try second.configure(server(expect: 0, joining: first))
+      try worker.configure(client(of: first))
+      for machine in machines { try await machine.start() }
+      try await second.waitForLog("serai setup token -server")
+      try await worker.waitForLog("serai setup token -client")
+      try await first.waitForLog("does not answer")
+      #expect(try await !first.succeeds("operator", "raft", "list-peers").contains(second.name))
+      #expect(!Files.exists(second.dataFolder + "/server/variables.key"))
+
+      try await second.join(try #require(try await first.setup("token", "-server").joinTokens.first))
+      try await worker.join(try #require(try await first.setup("token", "-client").joinTokens.first))
+      try await first.waitForNodes([worker])
+      try await until("the second server is a member") {
+        try await first.serai(["operator", "raft", "list-peers"]).output.contains(second.name)
+      }
+    }
+  }
+
+  @Test func aPurgedNodeAndARevokedTokenStayOut() async throws {
+    try await withMachines(2) { _, machines in
+      let (first, worker) = (machines[0], machines[1])
+      let token = try #require(try await first.setup("found", "-servers", "1").joinTokens.first)
+      try await first.start()
+      try await worker.join(token)
+      try await first.waitForNodes(machines)
+
+      let pass = try #require(JoinToken(try Files.readText(worker.dataFolder + "/client/join-token")))
+      try await first.succeeds("operator", "api", "-X", "POST", "/v1/node/\(pass.fields.id)/purge")
+      try await worker.waitForLog("it was purged")
+
+      try await first.succeeds("setup", "revoke", "\(try #require(JoinToken(token)).fields.id)")
+      try await worker.join(token)
+      try await worker.waitForLog("was revoked")
+
+      try await worker.join(try #require(try await first.setup("token", "-client").joinTokens.first))
+      try await first.waitForNodes(machines)
+    }
+  }
+
+  @Test func aRestoreBringsBackTheCA() async throws {
+    try await withMachines(2) { scratch, machines in
+      let (first, worker) = (machines[0], machines[1])
+      let token = try #require(try await first.setup("found", "-servers", "1").joinTokens.first)
+      try await first.start()
+      try await worker.join(token)
+      try await first.waitForNodes(machines)
+      let passphrase = try scratch.write("passphrase", "long enough")
+      try await first.succeeds("operator", "snapshot", "save", "-passphrase-file", passphrase, "backup.snap")
+
+      try await first.stop()
+      try Files.removeTree(first.dataFolder + "/server")
+      try await first.start()
+      try await worker.start()
+      try await worker.waitForLog("lack the CA")
+
+      try await first.succeeds("operator", "snapshot", "restore", "-passphrase-file", passphrase, "backup.snap")
+      try await worker.waitForLog(" registered")
+    }
+  }
+
+  @Test func aFurtherRegionJoinsByAToken() async throws {
+    try await withMachines(2) { _, machines in
+      let (east, west) = (machines[0], machines[1])
+      _ = try await east.setup("found", "-servers", "1")
+      try await east.start()
+      let printed = try await east.setup("token", "-server", "-region", "west", "-servers", "1")
+      try await west.join(try #require(printed.joinTokens.first))
+      try await until("east reaches west", orSay: { east.log + west.log }) {
+        try await east.serai(["node", "status", "-region", "west"]).output.contains(west.name)
+      }
+    }
+  }
+
+  /// Two regions of one server each, and a client. They begin as the previous release if that is at hand.
+  @Test func anOpenClusterClosesWithItsLastServer() async throws {
+    try await withMachines(4) { _, machines in
+      let (first, far, worker, stranger) = (machines[0], machines[1], machines[2], machines[3])
+      func configure(_ more: String) throws {
+        try first.configure(server(expect: 1, joining: first, more))
+        try far.configure("region = \"west\"\n" + server(expect: 1, joining: first, more))
+      }
+      let released = releasedPrograms.map { $0 + "/serai" }
+      try configure(released == nil ? #"client_introduction { enforcement = "none" }"# : "")
+      try worker.configure(client(of: first))
+      for machine in [first, far, worker] { try await machine.start(program: released) }
+      try await first.waitForLog("server joined")
+      try await worker.waitForLog(" registered")
+
+      try configure("")
+      try await first.start()
+      try await first.waitForLog("\(far.name).west")
+      try await first.waitForLog("SECURITY")
+      try await far.start()
+      for machine in [first, far] { try await machine.waitForLog("RPC uses TLS") }
+      try await until("the regions reach each other") {
+        try await first.serai(["job", "status", "-region", "west"]).code == 0
+      }
+
+      // The worker is served as it is, and gets the CA when it is upgraded.
+      try await first.waitForNodes([worker])
+      try await worker.start()
+      try await worker.waitForLog(" registered")
+      #expect(Files.exists(worker.dataFolder + "/client/join-token"))
+
+      try stranger.configure(client(of: first))
+      try await stranger.start()
+      try await stranger.waitForLog("serai setup token -client")
+    }
+  }
+
+  @Test func mistakesChangeNothing() async throws {
+    try await withMachines(2) { _, machines in
+      let (first, other) = (machines[0], machines[1])
+      func expectRefusal(_ outcome: Outcome, _ reason: String) {
+        #expect(outcome.code == 1 && outcome.errors.contains(reason), "\(reason): \(outcome)")
+      }
+      expectRefusal(try await first.setup("token", "-client"), "serai setup found")
+      expectRefusal(try await first.setup("found", "-servers", "0"), "-servers")
+      let tokens = try await first.setup("found").joinTokens
+      try #require(tokens.count == 3)
+      expectRefusal(try await first.setup("token", "-server", "-ttl", "0"), "must expire")
+      expectRefusal(try await first.setup("join", tokens[0]), "belongs to a cluster already")
+
+      expectRefusal(try await other.setup("join", String(tokens[2].dropLast(5))), "not a whole join token")
+      try other.configure("client {\n enabled = true\n node_pool = \"gpu\"\n}")
+      expectRefusal(try await other.setup("join", tokens[2]), #"node_pool = "default""#)
+      #expect(!Files.exists(other.dataFolder))
+    }
+  }
+}
