@@ -163,11 +163,12 @@ let modules: [Target] = [
   module("Core/Notifier", ["Codec"]),
   module("Core/Replica", ["Codec", "Cron", "Explain", "Model", "PlanValidation", "Raft", "Scheduler", "State"]),
 
+  module("Server/ClusterTrust", ["Async", "BaseEncoding", "Codec", "Digests", "Linux", "TLS", "Transport"]),
   module(
     "Server/Server",
     [
-      "ACL", "Async", "Codec", "Cron", "Digests", "Explain", "JWT", "Linux", "Log", "Model", "Net", "Raft", "Replica",
-      "Scheduler", "State", "Storage", "TLS", "Telemetry", "TemplateEngine", "Transport",
+      "ACL", "Async", "ClusterTrust", "Codec", "Cron", "Digests", "Explain", "JWT", "Linux", "Log", "Model", "Net",
+      "Raft", "Replica", "Scheduler", "State", "Storage", "TLS", "Telemetry", "TemplateEngine", "Transport",
     ]),
   module(
     "Server/Membership",
@@ -282,7 +283,7 @@ let modules: [Target] = [
     ]),
   module(
     "Node/Host/ServerConnection",
-    ["Async", "ClientConfig", "Codec", "Linux", "Log", "Model", "Storage", "Transport", "Workload"]),
+    ["Async", "ClientConfig", "ClusterTrust", "Codec", "Linux", "Log", "Model", "Storage", "Transport", "Workload"]),
   module(
     "Node/Host/Fingerprint",
     [
@@ -327,9 +328,9 @@ let modules: [Target] = [
     "Interface/Agent",
     [
       "API", "Artifact", "Async", "Autoscaling", "BaseEncoding", "CCommit", "CNet", "Client", "ClientConfig", "Cloud",
-      "Codec", "ConsulAPI", "Digests", "Doctor", "Drivers", "Fingerprint", "HCL", "HTTP", "Images", "JWT", "Linux",
-      "LocalPeers", "Log", "LogForwarding", "Membership", "Model", "Net", "Notifications", "Replica", "Server",
-      "Services", "State", "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
+      "ClusterTrust", "Codec", "ConsulAPI", "Digests", "Doctor", "Drivers", "Fingerprint", "HCL", "HTTP", "Images",
+      "JWT", "Linux", "LocalPeers", "Log", "LogForwarding", "Membership", "Model", "Net", "Notifications", "Replica",
+      "Server", "Services", "State", "Storage", "TLS", "Telemetry", "Transport", "VaultAPI", "WebUI",
     ]),
   module(
     "Interface/CommandLine",
@@ -444,12 +445,13 @@ let testTargets: [Target] = [
     "Core/SchedulerTests",
     ["Codec", "Explain", "Model", "PlanValidation", "Scheduler", "State", "TestJobfiles", "TestKit", "TestOracles"]),
 
+  tests("Server/ClusterTrustTests", ["ClusterTrust", "Codec", "TestKit", "Transport"]),
   tests("Server/MembershipTests", ["Codec", "Gossip", "Linux", "Log", "Membership", "Model", "TestKit", "Transport"]),
   tests(
     "Server/ServerTests",
     [
-      "ACL", "Async", "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica", "Scheduler",
-      "Server", "ServerConnection", "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
+      "ACL", "Async", "ClusterTrust", "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica",
+      "Scheduler", "Server", "ServerConnection", "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
     ]),
 
   tests("Node/Sandbox/IsolationTests", ["Isolation", "Linux", "TestKit"]),
@@ -547,9 +549,9 @@ let testTargets: [Target] = [
   tests(
     "IntegrationTests",
     [
-      "ACL", "API", "Async", "BaseEncoding", "CTunnel", "Client", "Codec", "HTTP", "Images", "Isolation",
-      "IsolationAttempts", "Linux", "Log", "Model", "Net", "SeededRandom", "Server", "Simulation", "TestKit",
-      "Transport",
+      "ACL", "API", "Async", "BaseEncoding", "CTunnel", "Client", "ClusterTrust", "Codec", "HTTP", "Images",
+      "Isolation", "IsolationAttempts", "Linux", "Log", "Model", "Net", "SeededRandom", "Server", "Simulation",
+      "TestKit", "Transport",
     ], path: "Tests/Integration"),
   tests(
     "SupervisorTests", ["Async", "Isolation", "IsolationAttempts", "Linux", "Supervisor", "TestKit"],
