@@ -49,8 +49,8 @@ private func fuzzRequest(_ bytes: [UInt8]) {
 }
 
 private func fuzzReply(_ bytes: [UInt8]) {
-  guard let reply = try? NumberedReply(decoding: bytes) else { return }
-  precondition((try? NumberedReply(decoding: reply.encoded))?.body == reply.body)
+  guard let reply = try? Numbered<Reply>(decoding: bytes) else { return }
+  precondition((try? Numbered<Reply>(decoding: reply.encoded))?.body == reply.body)
 }
 
 private func fuzzSandbox(_ bytes: [UInt8]) {

@@ -6,109 +6,53 @@ import Testing
 
 /// No root: encodings, log rotation.
 @Suite struct WireTests {
-  var spec: TaskSpec {
-    var sandbox = Sandbox(
-      command: Command("/bin/x", arguments: ["", "ä"], environment: ["A=b"], workingDirectory: "/w"))
-    sandbox.root = Root(
-      taskDirectory: "/t", layersDirectory: "/l", entries: [ChrootEntry("/usr"), ChrootEntry("/a", "/b")])
-    sandbox.root?.entries[0].bind = BindIDs(onlyOwner: nil, groups: [0, 7])
-    sandbox.root?.entries[0].overlaidDirectories = ["/usr/lib/jvm"]
-    sandbox.root?.entries[1].bind = BindIDs(onlyOwner: 5, groups: [5])
-    sandbox.root?.entries[1].hiddenTargets = ["/b/data"]
-    sandbox.mounts = [.bind("/h", at: "/i", readOnly: true), .temporary(at: "/s", sizeBytes: 5, permissions: 0o700)]
-    sandbox.deniedUserIDs = [0...9, 100...200]
-    sandbox.deniedGroupIDs = [0...0]
-    sandbox.capabilities = ["chown"]
-    sandbox.limits.memoryBytes = 1 << 40
-    sandbox.limits.pids = nil
-    sandbox.limits.devices = [DeviceRule(isBlock: true, major: 8, minor: nil)]
-    sandbox.resourceLimits = [ResourceLimit(.openFiles, soft: 10, hard: .max)]
-    sandbox.oomScoreAdjustment = 500
-    sandbox.hostname = "h"
-    sandbox.networkNamespace = "/run/netns/x"
-    sandbox.userNamespace = UserNamespace(firstID: 1 << 20)
-    sandbox.isRootReadOnly = true
-    sandbox.mounts.append(.bind("/own", at: "/o", hasTaskIDs: true))
-    sandbox.files = [InitialFile(path: "/s/f", content: [0, 255], permissions: 0o400)]
-    sandbox.sysctls = [Sysctl("net.core.somaxconn", "9")]
-    sandbox.devices = [DeviceNode("/dev/a", at: "/dev/b", readOnly: true)]
-    sandbox.ambientCapabilities = []
-    sandbox.seccomp = .profile("{}")
-    sandbox.allowsForeignABI = true
-    sandbox.networkGroup = "allocation"
-    sandbox.mounts.append(Mount(source: .handedOver, target: "/secrets", attributes: [.noExecute]))
-    sandbox.logsRefusedCalls = true
-    sandbox.landlock = .required
-    sandbox.limits.ioWeight = 7
-    var rates = DiskRates()
-    rates.devices = ["7:0", "8:16"]
-    rates.readBytes = 1
-    rates.writeBytes = 2
-    rates.readOperations = 3
-    rates.writeOperations = 4
-    sandbox.limits.diskRates = rates
-    sandbox.lxcfsDirectory = "/var/lib/lxcfs"
-    sandbox.projectLock = .ids
-    sandbox.limits.hugePages = [HugePageLimit(size: "2MB", bytes: 1 << 21)]
-    return TaskSpec(
-      id: "a.b", sandbox: sandbox, logs: LogSpec(directory: "/logs", task: "b", maxFiles: 2, maxFileBytes: 7))
-  }
+  private let spec: TaskSpec = WireSamples.spec
 
-  @Test func everyFieldOfASpecificationArrives() throws {
-    #expect(try TaskSpec(decoding: spec.encoded) == spec)
-    var bare = TaskSpec(id: "x", sandbox: .unconfined(Command("y")), logs: nil)
-    #expect(try TaskSpec(decoding: bare.encoded) == bare)
-    for override in [
-      CgroupOverride.below("a/b"), .controllers(["pids": "x", "memory": "y=z"]), .controllers(["cpu": ""]),
-    ] {
-      bare.sandbox.cgroupOverride = override
-      #expect(try TaskSpec(decoding: bare.encoded) == bare)
+  /// An agent and a supervisor of different releases talk to each other, and a running task keeps its record through upgrades.
+  private func expectPinned<Value: WireValue & Equatable>(_ values: [Value], as pinned: [String]) throws {
+    try #require(values.count == pinned.count)
+
+    for (value, text) in zip(values, pinned) {
+      let digits: [UInt8] = text.compactMap(\.hexDigitValue).map { UInt8($0) }
+      let bytes: [UInt8] = stride(from: 0, to: digits.count, by: 2).map { digits[$0] << 4 | digits[$0 + 1] }
+      #expect(value.encoded == bytes, "\(value)")
+      #expect(try Value(decoding: bytes) == value)
     }
   }
 
-  @Test func requestsAndRepliesArrive() throws {
-    let requests: [Request] = [
-      .hello(version: 1), .start(spec), .list, .signal(id: "x", 15), .kill(id: "x"), .acknowledge(id: "x"),
-      .statistics(id: "x"), .shutdown, .upgrade(executable: "/x"),
-      .execute(id: "x", Command("sh"), user: "nobody", terminal: true), .usage(ids: ["x", "y"]), .usage(ids: []),
-    ]
-    for request in requests {
-      #expect(try Numbered<Request>(decoding: Numbered(number: 7, body: request).encoded).body == request)
-    }
-    let exit = TaskExit(
-      exitCode: -1, signal: 9, dumpedCore: true, oomKilled: true, isKnown: false, endedNanoseconds: -5,
-      memoryPeakBytes: 3, memoryLimitBytes: 9, wasHostShortOfMemory: true)
-    let status = TaskStatus(
-      id: "x", state: .exited(exit), pid: 4, startedNanoseconds: 1, notes: ["a", "b"], stopSignal: 12)
-    var usage = CgroupStatistics()
-    for index in 0..<CgroupStatistics.fieldCount { usage.set(UInt64(index) << 40 | 1, at: index) }
-    let replies: [Reply] = [
-      .usage([TaskUsage(id: "x", usage: usage), TaskUsage(id: "", usage: CgroupStatistics())]), .usage([]),
-      .statistics(usage),
-      .done, .failed(SupervisorError(.notFound, "m", step: "s")), .welcome(version: 1, pid: 2, executable: "/e"),
-      .task(status), .tasks([status, status]), .statistics(CgroupStatistics()), .started(status),
-      .exited(id: "x", exit),
-      .executed(exit),
-    ]
-    for reply in replies {
-      #expect(try NumberedReply(decoding: NumberedReply(number: 7, body: reply).encoded).body == reply)
-    }
+  @Test func requestsKeepTheirBytes() throws {
+    try expectPinned(WireSamples.requests.map { Numbered(number: 7, body: $0) }, as: PinnedBytes.requests)
+  }
+
+  @Test func repliesKeepTheirBytes() throws {
+    try expectPinned(WireSamples.replies.map { Numbered(number: 7, body: $0) }, as: PinnedBytes.replies)
+  }
+
+  @Test func recordsKeepTheirBytes() throws {
+    try expectPinned([try WireSamples.record()], as: PinnedBytes.records)
+  }
+
+  @Test func aMissingFieldReadsAsZeroAndNotAsTheDefaultOfItsType() throws {
+    let limits = try CgroupLimits(decoding: [])
+    #expect(limits.cpuShares == 0 && limits.pids == nil && limits.devices == nil && limits.oomKillsAll)
+    #expect(throws: WireError(problem: "field 2: missing")) { try TaskSpec(decoding: []) }
+    #expect(throws: WireError(problem: "unknown kind 8")) { try Numbered<Request>(decoding: [0x04, 8]) }
   }
 
   @Test func fieldsOfANewerSideAreSkipped() throws {
     var writer = WireWriter()
     spec.encode(to: &writer)
-    writer.field(900, "new" as String)
-    writer.field(901, 5 as UInt64)
+    writer.field(900, bytes: "new".utf8)
+    writer.field(901, number: 5)
     #expect(try TaskSpec(decoding: writer.bytes) == spec)
   }
 
   @Test func theEncodingIsTheOneThatIsWrittenDown() {
     // Field 1 (bytes) "hi", field 2 (number) 300: key = tag * 2 + kind, 7 bits a byte.
     var writer = WireWriter()
-    writer.field(1, "hi" as String)
-    writer.field(2, 300 as UInt64)
-    writer.field(3, -1 as Int64)
+    "hi".write(1, to: &writer)
+    UInt64(300).write(2, to: &writer)
+    Int64(-1).write(3, to: &writer)
     #expect(writer.bytes == [0x03, 2, 0x68, 0x69, 0x04, 0xac, 0x02, 0x06, 0x01])
   }
 

@@ -36,7 +36,7 @@ public final class SupervisorClient: Sendable {
       guard case .message(let received) = try Channel.receive(from: socket.socket, blocking: true) else {
         throw SupervisorError(.disconnected, "the supervisor at \(path) closed the connection")
       }
-      switch try NumberedReply(decoding: received.bytes).body {
+      switch try Numbered<Reply>(decoding: received.bytes).body {
       case .welcome(_, let pid, let executable):
         self.pid = pid
         self.executable = executable
@@ -183,7 +183,7 @@ public final class SupervisorClient: Sendable {
         case .closed: break loop
         case .message(let received):
           received.descriptors.forEach { _ = FileDescriptor(adopting: $0) }
-          let reply = try NumberedReply(decoding: received.bytes)
+          let reply = try Numbered<Reply>(decoding: received.bytes)
           switch reply.body {
           case .started(let status): pending.deliver(.started(status))
           case .exited(let id, let exit): pending.deliver(.exited(id: id, exit))

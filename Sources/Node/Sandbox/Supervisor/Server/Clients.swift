@@ -181,7 +181,7 @@ extension SupervisorServer {
   }
 
   func send(_ reply: Reply, to client: ClientConnection, number: UInt64) {
-    client.outbox.append(NumberedReply(number: number, body: reply).encoded)
+    client.outbox.append(Numbered(number: number, body: reply).encoded)
     if client.outbox.count > Self.outboxLimit {
       log("a client does not read its messages: dropping it")
       return drop(client)

@@ -11,14 +11,14 @@ enum Keeper {
     var pid: Int32
     var startTime: UInt64
 
-    init(pid: Int32) throws(SystemError) { (self.pid, startTime) = (pid, try Proc.startTime(pid: pid)) }
+    static var blank: Self { Self(pid: 0, startTime: 0) }
 
-    func encode(to w: inout WireWriter) {
-      w.field(1, pid)
-      w.field(2, startTime)
+    static func of(_ pid: Int32) throws(SystemError) -> Self { Self(pid: pid, startTime: try Proc.startTime(pid: pid)) }
+
+    mutating func fields(_ list: inout WireFields) {
+      list.field(1, &pid)
+      list.field(2, &startTime)
     }
-
-    init(from r: WireReader) throws(WireError) { (pid, startTime) = (try r.int32(1), try r.number(2)) }
   }
 
   /// What the supervisor has of both processes.
@@ -45,7 +45,7 @@ enum Keeper {
       _ = consume theirs
       let keeper: OpenProcess = OpenProcess(handle)
       do throws(SystemError) {
-        return Pair(keeper: (try Identity(pid: pid), keeper), task: try receiveTask(from: ours))
+        return Pair(keeper: (try Identity.of(pid), keeper), task: try receiveTask(from: ours))
       } catch {
         // A first process, if there is one, ends at the gate.
         keeper.handle.killAndReap()
@@ -76,7 +76,7 @@ enum Keeper {
       case .parent(let pid, let handle):
         let kept: [Int32] = try ChildDescriptors.place([status, handle.descriptor.number] + pipes + [program, link])
         link = kept[5]
-        _ = try UnixSocket.send(try Identity(pid: pid).encoded, descriptors: [kept[1]], over: link, blocking: true)
+        _ = try UnixSocket.send(try Identity.of(pid).encoded, descriptors: [kept[1]], over: link, blocking: true)
         for number in kept[4...] { try CurrentProcess.setCloseOnExec(number) }
         try CurrentProcess.execute(.file(kept[4]), arguments: ["serai-keeper"], environment: [])
       }

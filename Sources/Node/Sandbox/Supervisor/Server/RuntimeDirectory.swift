@@ -143,25 +143,16 @@ struct TaskRecord: WireValue, Equatable {
     return stored
   }
 
-  func encode(to w: inout WireWriter) {
-    w.field(1, specWithoutSecrets)
-    w.field(2, pid)
-    w.field(3, startTime)
-    w.field(4, startedNanoseconds)
-    w.field(5, isRunning)
-    for note in notes { w.field(6, note) }
-    w.field(7, cgroup)
-    if let keeper { w.field(20, keeper) }
-  }
+  static var blank: Self { Self(spec: .blank, cgroup: "") }
 
-  init(from r: WireReader) throws(WireError) {
-    spec = try r.value(1)
-    pid = try r.int32(2)
-    startTime = try r.number(3)
-    startedNanoseconds = try r.signed(4)
-    isRunning = try r.bool(5)
-    notes = try r.strings(6)
-    cgroup = try r.string(7)
-    keeper = try r.optionalValue(20)
+  mutating func fields(_ list: inout WireFields) {
+    spec = list.value(1, specWithoutSecrets)
+    list.field(2, &pid)
+    list.field(3, &startTime)
+    list.field(4, &startedNanoseconds)
+    list.field(5, &isRunning)
+    list.field(6, &notes)
+    list.field(7, &cgroup)
+    list.field(20, &keeper)
   }
 }

@@ -44,141 +44,109 @@ enum Reply: Equatable {
   case usage([TaskUsage])
 }
 
-extension Request {
-  /// Whether a message asks for a start: without reading what is to be started.
-  static func isStart(_ message: [UInt8]) -> Bool { (try? WireReader(message[...]).number(2)) == 2 }
-}
-
-struct Numbered<Body> {
+/// A request or a reply with the number that pairs them.
+struct Numbered<Body: WireValue & Equatable>: WireValue, Equatable {
   var number: UInt64
   var body: Body
-}
 
-extension Numbered: WireValue where Body == Request {
-  func encode(to w: inout WireWriter) {
-    w.field(1, number)
-    switch body {
-    case .hello(let version):
-      w.field(2, 1 as UInt64)
-      w.field(3, version)
-    case .start(let spec):
-      w.field(2, 2 as UInt64)
-      w.field(4, spec)
-    case .list: w.field(2, 3 as UInt64)
-    case .signal(let id, let signal):
-      w.field(2, 4 as UInt64)
-      w.field(5, id)
-      w.field(6, signal)
-    case .kill(let id):
-      w.field(2, 5 as UInt64)
-      w.field(5, id)
-    case .acknowledge(let id):
-      w.field(2, 6 as UInt64)
-      w.field(5, id)
-    case .statistics(let id):
-      w.field(2, 7 as UInt64)
-      w.field(5, id)
-    case .shutdown: w.field(2, 9 as UInt64)
-    case .upgrade(let executable):
-      w.field(2, 10 as UInt64)
-      w.field(8, executable)
-    case .execute(let id, let command, let user, let terminal):
-      w.field(2, 11 as UInt64)
-      w.field(5, id)
-      w.field(9, command)
-      if let user { w.field(10, user) }
-      w.field(11, terminal)
-    case .endCommand(let request):
-      w.field(2, 12 as UInt64)
-      w.field(12, request)
-    case .usage(let ids):
-      w.field(2, 13 as UInt64)
-      for id in ids { w.field(5, id) }
-    }
-  }
+  static var blank: Self { Self(number: 0, body: .blank) }
 
-  init(from r: WireReader) throws(WireError) {
-    number = try r.number(1)
-    switch try r.number(2) {
-    case 1: body = .hello(version: try r.number(3))
-    case 2: body = .start(try r.value(4))
-    case 3: body = .list
-    case 4: body = .signal(id: try r.string(5), try r.int32(6))
-    case 5: body = .kill(id: try r.string(5))
-    case 6: body = .acknowledge(id: try r.string(5))
-    case 7: body = .statistics(id: try r.string(5))
-    case 9: body = .shutdown
-    case 10: body = .upgrade(executable: try r.string(8))
-    case 11:
-      body = .execute(
-        id: try r.string(5), try r.value(9), user: try r.optionalString(10), terminal: try r.bool(11))
-    case 12: body = .endCommand(request: try r.number(12))
-    case 13: body = .usage(ids: try r.strings(5))
-    case let kind: throw WireError(problem: "request kind \(kind)")
-    }
+  mutating func fields(_ list: inout WireFields) {
+    list.field(1, &number)
+    body.fields(&list)
   }
 }
 
-struct NumberedReply: WireValue {
-  var number: UInt64
-  var body: Reply
+extension Request: WireValue, WireChoice {
+  private static let kindTag: Int = 2
 
-  init(number: UInt64, body: Reply) {
-    self.number = number
-    self.body = body
-  }
+  static var blank: Self { .list }
+  static let cases: [Self] = [
+    .hello(version: 0), .start(.blank), .list, .signal(id: "", 0), .kill(id: ""), .acknowledge(id: ""),
+    .statistics(id: ""), .shutdown, .upgrade(executable: ""), .execute(id: "", .blank, user: nil, terminal: false),
+    .endCommand(request: 0), .usage(ids: []),
+  ]
 
-  func encode(to w: inout WireWriter) {
-    w.field(1, number)
-    switch body {
-    case .done: w.field(2, 1 as UInt64)
-    case .failed(let error):
-      w.field(2, 2 as UInt64)
-      w.field(3, error)
-    case .welcome(let version, let pid, let executable):
-      w.field(2, 3 as UInt64)
-      w.field(4, version)
-      w.field(5, pid)
-      w.field(10, executable)
-    case .task(let status):
-      w.field(2, 4 as UInt64)
-      w.field(6, status)
-    case .tasks(let all):
-      w.field(2, 5 as UInt64)
-      for status in all { w.field(6, status) }
-    case .statistics(let statistics):
-      w.field(2, 6 as UInt64)
-      w.field(7, statistics)
-    case .started(let status):
-      w.field(2, 7 as UInt64)
-      w.field(6, status)
-    case .exited(let id, let exit):
-      w.field(2, 8 as UInt64)
-      w.field(8, id)
-      w.field(9, exit)
-    case .executed(let exit):
-      w.field(2, 9 as UInt64)
-      w.field(9, exit)
-    case .usage(let all):
-      w.field(2, 10 as UInt64)
-      w.field(11, TaskUsage.packed(all))
+  var code: UInt64 {
+    switch self {
+    case .hello: 1
+    case .start: 2
+    case .list: 3
+    case .signal: 4
+    case .kill: 5
+    case .acknowledge: 6
+    case .statistics: 7
+    case .shutdown: 9
+    case .upgrade: 10
+    case .execute: 11
+    case .endCommand: 12
+    case .usage: 13
     }
   }
 
-  init(from r: WireReader) throws(WireError) {
-    number = try r.number(1)
-    switch try r.number(2) {
-    case 1: body = .done
-    case 2: body = .failed(try r.value(3))
-    case 3: body = .welcome(version: try r.number(4), pid: try r.int32(5), executable: try r.string(10))
-    case 4: body = .task(try r.value(6))
-    case 5: body = .tasks(try r.values(6))
-    case 6: body = .statistics(try r.value(7))
-    case 7: body = .started(try r.value(6))
-    case 8: body = .exited(id: try r.string(8), try r.value(9))
-    case 9: body = .executed(try r.value(9))
-    case 10: body = .usage(try TaskUsage.unpacked(try r.optionalBytes(11) ?? []))
-    case let kind: throw WireError(problem: "reply kind \(kind)")
+  mutating func fields(_ list: inout WireFields) {
+    list.choice(Self.kindTag, &self)
+    self =
+      switch self {
+      case .list, .shutdown: self
+      case .hello(let version): .hello(version: list.value(3, version))
+      case .start(let spec): .start(list.value(4, spec))
+      case .signal(let id, let signal): .signal(id: list.value(5, id), list.value(6, signal))
+      case .kill(let id): .kill(id: list.value(5, id))
+      case .acknowledge(let id): .acknowledge(id: list.value(5, id))
+      case .statistics(let id): .statistics(id: list.value(5, id))
+      case .upgrade(let executable): .upgrade(executable: list.value(8, executable))
+      case .execute(let id, let command, let user, let terminal):
+        .execute(
+          id: list.value(5, id), list.value(9, command), user: list.value(10, user), terminal: list.value(11, terminal))
+      case .endCommand(let request): .endCommand(request: list.value(12, request))
+      case .usage(let ids): .usage(ids: list.value(5, ids))
+      }
+  }
+
+  /// Whether a message asks for a start: without reading what is to be started.
+  static func isStart(_ message: [UInt8]) -> Bool {
+    (try? WireReader(message[...]).last(kindTag).asNumber()) == Request.start(.blank).code
+  }
+}
+
+extension Reply: WireValue, WireChoice {
+  static var blank: Self { .done }
+  static let cases: [Self] = [
+    .done, .failed(.blank), .welcome(version: 0, pid: 0, executable: ""), .task(.blank), .tasks([]),
+    .statistics(.blank), .started(.blank), .exited(id: "", .blank), .executed(.blank), .usage([]),
+  ]
+
+  var code: UInt64 {
+    switch self {
+    case .done: 1
+    case .failed: 2
+    case .welcome: 3
+    case .task: 4
+    case .tasks: 5
+    case .statistics: 6
+    case .started: 7
+    case .exited: 8
+    case .executed: 9
+    case .usage: 10
     }
+  }
+
+  mutating func fields(_ list: inout WireFields) {
+    list.choice(2, &self)
+    self =
+      switch self {
+      case .done: self
+      case .failed(let error): .failed(list.value(3, error))
+      case .welcome(let version, let pid, let executable):
+        .welcome(version: list.value(4, version), pid: list.value(5, pid), executable: list.value(10, executable))
+      case .task(let status): .task(list.value(6, status))
+      case .tasks(let all): .tasks(list.value(6, all))
+      case .statistics(let statistics): .statistics(list.value(7, statistics))
+      case .started(let status): .started(list.value(6, status))
+      case .exited(let id, let exit): .exited(id: list.value(8, id), list.value(9, exit))
+      case .executed(let exit): .executed(list.value(9, exit))
+      case .usage(let all): .usage(list.value(11, PackedUsage(tasks: all)).tasks)
+      }
   }
 }

@@ -18,26 +18,19 @@ struct WireWriter {
     bytes.append(UInt8(rest))
   }
 
-  mutating func field(_ tag: Int, _ value: UInt64) {
-    number(UInt64(tag) << 1)
+  mutating func field(_ tag: Int, number value: UInt64) {
+    key(tag, hasLength: false)
     number(value)
   }
-  /// Signed numbers are folded so that small negative ones stay short.
-  mutating func field(_ tag: Int, _ value: Int64) { field(tag, UInt64(bitPattern: (value << 1) ^ (value >> 63))) }
-  mutating func field(_ tag: Int, _ value: Int32) { field(tag, Int64(value)) }
-  mutating func field(_ tag: Int, _ value: Bool) { field(tag, value ? 1 as UInt64 : 0) }
-  mutating func field(_ tag: Int, _ value: String) {
-    number(UInt64(tag) << 1 | 1)
-    number(UInt64(value.utf8.count))
-    bytes += value.utf8
-  }
-  mutating func field(_ tag: Int, _ value: [UInt8]) {
-    number(UInt64(tag) << 1 | 1)
+
+  mutating func field(_ tag: Int, bytes value: some Collection<UInt8>) {
+    key(tag, hasLength: true)
     number(UInt64(value.count))
     bytes += value
   }
-  mutating func field(_ tag: Int, _ value: some WireValue) {
-    number(UInt64(tag) << 1 | 1)
+
+  mutating func field(_ tag: Int, nesting value: some WireValue) {
+    key(tag, hasLength: true)
     // The length is known when the value is there: room for one byte, which most need, is left for it.
     let start = bytes.count
     bytes.append(0)
@@ -51,21 +44,34 @@ struct WireWriter {
       bytes.replaceSubrange(start...start, with: prefix.bytes)
     }
   }
-}
 
-/// A value with numbered fields.
-protocol WireValue {
-  func encode(to writer: inout WireWriter)
-  init(from reader: WireReader) throws(WireError)
-}
-
-extension WireValue {
-  var encoded: [UInt8] {
-    var writer = WireWriter()
-    encode(to: &writer)
-    return writer.bytes
+  private mutating func key(_ tag: Int, hasLength: Bool) {
+    assert((1..<1 << 16).contains(tag), "a reader refuses the field number \(tag)")
+    number(UInt64(tag) << 1 | (hasLength ? 1 : 0))
   }
-  init(decoding bytes: [UInt8]) throws(WireError) { try self.init(from: try WireReader(bytes[...])) }
+}
+
+/// What a message has under one field number.
+enum WireContent {
+  case missing
+  case number(UInt64)
+  case bytes(ArraySlice<UInt8>)
+
+  func asNumber() throws(WireError) -> UInt64 {
+    switch self {
+    case .missing: 0
+    case .number(let value): value
+    case .bytes: throw WireError(problem: "bytes in place of a number")
+    }
+  }
+
+  func asBytes() throws(WireError) -> ArraySlice<UInt8> {
+    switch self {
+    case .missing: []
+    case .number: throw WireError(problem: "a number in place of bytes")
+    case .bytes(let value): value
+    }
+  }
 }
 
 /// Bytes that are no value of the expected kind.
@@ -121,71 +127,13 @@ struct WireReader {
     throw WireError(problem: "a number above 64 bits")
   }
 
-  /// The fields that are numbers, in the order in which they came.
-  var numbers: [(tag: Int, value: UInt64)] {
-    fields.compactMap { $0.end < 0 ? ($0.tag, $0.value) : nil }
-  }
+  /// Of a field that came more than once, the last counts.
+  func last(_ tag: Int) -> WireContent { fields.last { $0.tag == tag }.map(content) ?? .missing }
 
-  func has(_ tag: Int) -> Bool { fields.contains { $0.tag == tag } }
+  func all(_ tag: Int) -> [WireContent] { fields.filter { $0.tag == tag }.map(content) }
 
-  func optionalNumber(_ tag: Int) throws(WireError) -> UInt64? {
-    guard let found = fields.last(where: { $0.tag == tag }) else { return nil }
-    guard found.end < 0 else { throw WireError(problem: "field \(tag) is no number") }
-    return found.value
-  }
-  func number(_ tag: Int, default missing: UInt64 = 0) throws(WireError) -> UInt64 {
-    try optionalNumber(tag) ?? missing
-  }
-  func signed(_ tag: Int, default missing: Int64 = 0) throws(WireError) -> Int64 {
-    guard let raw = try optionalNumber(tag) else { return missing }
-    return Int64(bitPattern: raw >> 1) ^ -Int64(bitPattern: raw & 1)
-  }
-  func int32(_ tag: Int, default missing: Int32 = 0) throws(WireError) -> Int32 {
-    guard let value = Int32(exactly: try signed(tag, default: Int64(missing))) else {
-      throw WireError(problem: "field \(tag) is above 32 bits")
-    }
-    return value
-  }
-  func uint32(_ tag: Int, default missing: UInt32 = 0) throws(WireError) -> UInt32 {
-    guard let value = UInt32(exactly: try number(tag, default: UInt64(missing))) else {
-      throw WireError(problem: "field \(tag) is above 32 bits")
-    }
-    return value
-  }
-  func bool(_ tag: Int, default missing: Bool = false) throws(WireError) -> Bool {
-    try number(tag, default: missing ? 1 : 0) != 0
-  }
-  func optionalBytes(_ tag: Int) throws(WireError) -> ArraySlice<UInt8>? {
-    guard let found = fields.last(where: { $0.tag == tag }) else { return nil }
-    return try bytes(of: found)
-  }
-  private func bytes(of field: Field) throws(WireError) -> ArraySlice<UInt8> {
-    guard field.end >= 0 else { throw WireError(problem: "field \(field.tag) is a number") }
-    return message[Int(field.value)..<field.end]
-  }
-  func optionalString(_ tag: Int) throws(WireError) -> String? {
-    try optionalBytes(tag).map { String(decoding: $0, as: UTF8.self) }
-  }
-  func string(_ tag: Int) throws(WireError) -> String { try optionalString(tag) ?? "" }
-  func allBytes(_ tag: Int) throws(WireError) -> [ArraySlice<UInt8>] {
-    var all: [ArraySlice<UInt8>] = []
-    for field in fields where field.tag == tag { all.append(try bytes(of: field)) }
-    return all
-  }
-  func strings(_ tag: Int) throws(WireError) -> [String] {
-    try allBytes(tag).map { String(decoding: $0, as: UTF8.self) }
-  }
-  func optionalValue<Value: WireValue>(_ tag: Int, _ type: Value.Type = Value.self) throws(WireError) -> Value? {
-    guard let bytes = try optionalBytes(tag) else { return nil }
-    return try Value(from: try WireReader(bytes))
-  }
-  func value<Value: WireValue>(_ tag: Int, _ type: Value.Type = Value.self) throws(WireError) -> Value {
-    guard let value = try optionalValue(tag, type) else { throw WireError(problem: "field \(tag) is missing") }
-    return value
-  }
-  func values<Value: WireValue>(_ tag: Int, _ type: Value.Type = Value.self) throws(WireError) -> [Value] {
-    var all: [Value] = []
-    for bytes in try allBytes(tag) { all.append(try Value(from: try WireReader(bytes))) }
-    return all
+  private func content(of field: Field) -> WireContent {
+    assert(field.end <= message.endIndex, "the initialiser has checked the length of each field")
+    return field.end < 0 ? .number(field.value) : .bytes(message[Int(field.value)..<field.end])
   }
 }

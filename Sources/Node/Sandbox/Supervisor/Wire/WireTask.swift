@@ -1,114 +1,107 @@
 import Isolation
 
-extension TerminalSize: WireValue {
-  func encode(to w: inout WireWriter) {
-    w.field(1, UInt64(rows))
-    w.field(2, UInt64(columns))
-  }
-  init(from r: WireReader) throws(WireError) { self.init(rows: try r.uint32(1), columns: try r.uint32(2)) }
-}
+// The fields of a task on the wire and in the journal.
 
 extension TaskSpec: WireValue {
-  func encode(to w: inout WireWriter) {
-    w.field(1, id)
-    w.field(2, sandbox)
-    if let logs { w.field(3, logs) }
-    for name in secretVariables { w.field(4, name) }
-    if isAttached { w.field(5, true) }
-    if let terminal { w.field(6, terminal) }
-    if let stop { w.field(7, stop) }
-  }
-  init(from r: WireReader) throws(WireError) {
-    self.init(id: try r.string(1), sandbox: try r.value(2), logs: try r.optionalValue(3))
-    secretVariables = try r.strings(4)
-    isAttached = try r.bool(5)
-    terminal = try r.optionalValue(6)
-    stop = try r.optionalValue(7)
+  static var blank: Self { Self(id: "", sandbox: .blank, logs: nil) }
+
+  mutating func fields(_ list: inout WireFields) {
+    list.field(1, &id)
+    list.field(2, &sandbox)
+    list.field(3, &logs)
+    list.field(4, &secretVariables)
+    list.flag(5, &isAttached)
+    list.field(6, &terminal)
+    list.field(7, &stop)
   }
 }
 
 extension LogSpec: WireValue {
-  func encode(to w: inout WireWriter) {
-    w.field(1, directory)
-    w.field(2, task)
-    w.field(3, UInt64(maxFiles))
-    w.field(4, maxFileBytes)
-    if !timesDirectory.isEmpty { w.field(5, timesDirectory) }
+  static var blank: Self { Self(directory: "", task: "") }
+
+  mutating func fields(_ list: inout WireFields) {
+    list.field(1, &directory)
+    list.field(2, &task)
+    list.field(3, &maxFiles)
+    list.field(4, &maxFileBytes)
+    timesDirectory = list.value(5, timesDirectory, omitting: "")
   }
-  init(from r: WireReader) throws(WireError) {
-    self.init(
-      directory: try r.string(1), task: try r.string(2), maxFiles: try r.uint32(3), maxFileBytes: try r.number(4))
-    timesDirectory = try r.string(5)
+}
+
+extension TerminalSize: WireValue {
+  static var blank: Self { Self(rows: 0, columns: 0) }
+
+  mutating func fields(_ list: inout WireFields) {
+    list.field(1, &rows)
+    list.field(2, &columns)
+  }
+}
+
+extension StopPolicy: WireValue {
+  static var blank: Self { .standard }
+
+  mutating func fields(_ list: inout WireFields) {
+    list.field(1, &signal)
+    list.field(2, &timeoutNanoseconds)
+    list.field(3, &group)
+    list.field(4, &rank)
   }
 }
 
 extension TaskStatus: WireValue {
-  func encode(to w: inout WireWriter) {
-    w.field(1, id)
-    switch state {
-    case .starting: w.field(2, 0 as UInt64)
-    case .running: w.field(2, 1 as UInt64)
-    case .exited(let exit):
-      w.field(2, 2 as UInt64)
-      w.field(3, exit)
-    }
-    w.field(4, pid)
-    w.field(5, startedNanoseconds)
-    for note in notes { w.field(6, note) }
-    w.field(7, stopSignal)
+  static var blank: Self { Self(id: "", state: .starting, pid: 0, startedNanoseconds: 0, notes: []) }
+
+  mutating func fields(_ list: inout WireFields) {
+    list.field(1, &id)
+    list.choice(2, &state)
+    if case .exited(let exit) = state { state = .exited(list.value(3, exit)) }
+    list.field(4, &pid)
+    list.field(5, &startedNanoseconds)
+    list.field(6, &notes)
+    list.field(7, &stopSignal)
   }
-  init(from r: WireReader) throws(WireError) {
-    id = try r.string(1)
-    switch try r.number(2) {
-    case 0: state = .starting
-    case 1: state = .running
-    case 2: state = .exited(try r.value(3))
-    case let other: throw WireError(problem: "task state \(other)")
+}
+
+extension TaskStatus.State: WireChoice {
+  static let cases: [Self] = [.starting, .running, .exited(.blank)]
+
+  var code: UInt64 {
+    switch self {
+    case .starting: 0
+    case .running: 1
+    case .exited: 2
     }
-    pid = try r.int32(4)
-    startedNanoseconds = try r.signed(5)
-    notes = try r.strings(6)
-    stopSignal = try r.int32(7)
   }
 }
 
 extension TaskExit: WireValue {
-  func encode(to w: inout WireWriter) {
-    w.field(1, exitCode)
-    w.field(2, signal)
-    w.field(3, dumpedCore)
-    w.field(4, oomKilled)
-    w.field(5, isKnown)
-    w.field(6, endedNanoseconds)
-    w.field(7, memoryPeakBytes)
-    w.field(8, memoryLimitBytes)
-    w.field(9, wasHostShortOfMemory)
-    w.field(10, cpuNanoseconds)
-    w.field(11, hasReachedProcessLimit)
+  static var blank: Self {
+    Self(
+      exitCode: 0, signal: 0, dumpedCore: false, oomKilled: false, isKnown: false, endedNanoseconds: 0,
+      memoryPeakBytes: 0, memoryLimitBytes: 0, wasHostShortOfMemory: false)
   }
-  init(from r: WireReader) throws(WireError) {
-    exitCode = try r.int32(1)
-    signal = try r.int32(2)
-    dumpedCore = try r.bool(3)
-    oomKilled = try r.bool(4)
-    isKnown = try r.bool(5)
-    endedNanoseconds = try r.signed(6)
-    memoryPeakBytes = try r.number(7)
-    memoryLimitBytes = try r.number(8)
-    wasHostShortOfMemory = try r.bool(9)
-    cpuNanoseconds = try r.number(10)
-    hasReachedProcessLimit = try r.bool(11)
+
+  mutating func fields(_ list: inout WireFields) {
+    list.field(1, &exitCode)
+    list.field(2, &signal)
+    list.field(3, &dumpedCore)
+    list.field(4, &oomKilled)
+    list.field(5, &isKnown)
+    list.field(6, &endedNanoseconds)
+    list.field(7, &memoryPeakBytes)
+    list.field(8, &memoryLimitBytes)
+    list.field(9, &wasHostShortOfMemory)
+    list.field(10, &cpuNanoseconds)
+    list.field(11, &hasReachedProcessLimit)
   }
 }
 
 extension SupervisorError: WireValue {
-  func encode(to w: inout WireWriter) {
-    w.field(1, UInt64(kind.rawValue))
-    w.field(2, message)
-    w.field(3, step)
-  }
-  init(from r: WireReader) throws(WireError) {
-    let kind = Kind(rawValue: UInt8(truncatingIfNeeded: try r.number(1))) ?? .system
-    self.init(kind, try r.string(2), step: try r.string(3))
+  static var blank: Self { Self(.system, "") }
+
+  mutating func fields(_ list: inout WireFields) {
+    kind = Kind(rawValue: list.value(1, kind.rawValue)) ?? .system
+    list.field(2, &message)
+    list.field(3, &step)
   }
 }
