@@ -121,6 +121,37 @@ import Testing
     }
   }
 
+  /// Without the record, the agent could give the task's user ids to another allocation.
+  @Test func aDamagedTaskRecordStopsTheAgentAndItsAdviceHelps() async throws {
+    try await Scratch.with { scratch in
+      let agent = try Agent(scratch, .both)
+      try await agent.start()
+      try await agent.submit("stays", Self.counter("stays"))
+      _ = try await agent.allocation(of: "stays", being: "running")
+      let kept = try await eventually("the task runs") { shells(of: agent).first?.pid }
+      try await agent.submit("damaged", Self.counter("damaged"))
+      let allocation = try await agent.allocation(of: "damaged", being: "running")
+      let ended = try await eventually("both tasks run") { shells(of: agent).first { $0.pid != kept }?.pid }
+      let supervisor = try #require(agent.supervisor)
+      try await agent.kill()
+
+      let tasks = try #require(supervisor.arguments.drop { $0 != "-runtime" }.dropFirst().first) + "/tasks"
+      let entries = try FileDescriptor.open(tasks, .directory).entries()
+      let record = "\(tasks)/\(try #require(entries.first { $0.name.hasPrefix(allocation.id) }).name)/record"
+      try Files.replace(record, with: Array(try Files.read(record).prefix(100)))
+
+      try agent.launch()
+      #expect(try await agent.waitForEnd().exitCode == 1)
+      #expect(agent.logText.contains(record) && agent.logText.contains("Kill serai-supervisor"), "\(agent.logText)")
+
+      Glibc.kill(supervisor.pid, SIGTERM)
+      try await until("the supervisor has ended") { agent.supervisor == nil }
+      try await agent.start()
+      try await until("the task without a record has ended") { !shells(of: agent).contains { $0.pid == ended } }
+      #expect(shells(of: agent).contains { $0.pid == kept })
+    }
+  }
+
   /// As when the host is restarted. What ran goes on, although its job allows no restart: it has not failed.
   @Test func whatEndedWithTheHostBeginsAgain() async throws {
     try await Scratch.with { scratch in

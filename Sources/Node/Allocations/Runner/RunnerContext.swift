@@ -57,7 +57,10 @@ package struct RunnerContext: Sendable {
     disk = DiskWatch(directory: configuration.allocationDirectory, isEnforced: configuration.enforcesEphemeralDisk)
     hostEnvironment = HostVariables.ofAgent(denied: configuration.options["env.denylist"])
     identifiers = try UserIDRanges(configuration.options["userns.pool"])
-    for (allocation, range) in await drivers.tasks.userIDs() { identifiers.restore(range, for: allocation) }
+    let idsInUse = try await ClientError.wrapping("read the user ids of running tasks") {
+      try await drivers.tasks.userIDs()
+    }
+    for (allocation, range) in idsInUse { identifiers.restore(range, for: allocation) }
     closedPorts = ClosedPorts(directory: configuration.stateDirectory)
     closedPorts.set(configuration.agentPorts, heldBy: "agent")
     cores = await SharedCores(

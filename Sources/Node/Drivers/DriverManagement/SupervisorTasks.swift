@@ -1,7 +1,7 @@
 package import Codec
 internal import Drivers
 package import Isolation
-internal import Linux
+package import Linux
 internal import Log
 package import Supervisor
 
@@ -50,15 +50,8 @@ package struct SupervisorTasks: Sendable {
   }
 
   /// The host ids that they have, by allocation. The database lacks those of a task that started just before its agent died.
-  package func userIDs() async -> [String: UserNamespace] {
-    do throws(SystemError) { return try await link.userIDs() } catch {
-      // No supervisor has run here yet.
-      if error.errno == .noSuchFile { return [:] }
-
-      log.error("failed to read the user ids of the supervisor's tasks", ["error": "\(error)"])
-      return [:]
-    }
-  }
+  /// - Throws: unless the ids of all tasks are known. An agent that went on could give a running task's ids to another.
+  package func userIDs() async throws(SystemError) -> [String: UserNamespace] { try await link.userIDs() }
 
   /// The latest attempt of each of an allocation's tasks; older ones are ended and forgotten.
   /// - Parameter names: the tasks that the allocation's group has.

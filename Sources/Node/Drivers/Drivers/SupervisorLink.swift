@@ -194,8 +194,14 @@ public actor SupervisorLink {
 
   /// The host ids of the supervisor's tasks, by allocation.
   public func userIDs() async throws(SystemError) -> [String: UserNamespace] {
-    let sandboxes: [String: Sandbox] = try await BlockingPool.shared.run { [directory] () throws(SystemError) in
-      try RecordedTasks.sandboxes(in: directory)
+    let sandboxes: [String: Sandbox]
+    do { sandboxes = try await recordedSandboxes() } catch {
+      // No supervisor has run here yet.
+      if error.errno == .noSuchFile { return [:] }
+
+      // A power cut leaves damaged records, which a new supervisor removes. If none starts, the damage is what to report.
+      _ = try? await connection()
+      sandboxes = try await recordedSandboxes()
     }
 
     var ranges: [String: UserNamespace] = [:]
@@ -204,6 +210,12 @@ public actor SupervisorLink {
       ranges[allocation.description] = UserNamespace(firstID: ids.firstID, firstHighID: ids.firstHighID)
     }
     return ranges
+  }
+
+  private func recordedSandboxes() async throws(SystemError) -> [String: Sandbox] {
+    try await BlockingPool.shared.run { [directory] () throws(SystemError) in
+      try RecordedTasks.sandboxes(in: directory)
+    }
   }
 
   /// Lets the supervisor, and this link, forget an ended task.

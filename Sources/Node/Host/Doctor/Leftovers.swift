@@ -49,8 +49,11 @@ public struct Leftovers {
         fix: "run `serai system gc`, or delete it; its logs, alloc/data and local go with it")
     }
     let cgroups: any CgroupDriver = try CgroupLayout.ofThisHost().driver
-    // Only root can read the records.
-    let recorded = (try? RecordedCgroups(runtimeDirectory: client.runtimeDirectory).paths()) ?? [:]
+    var recorded: [String: String] = [:]
+    do throws(SystemError) { recorded = try RecordedCgroups(runtimeDirectory: client.runtimeDirectory).paths() } catch {
+      // Only root can read the records. After any other failure, the groups of running tasks would count as leftovers.
+      if error.errno != .permissionDenied { throw error }
+    }
     let owners = Dictionary(recorded.map { ($0.value, $0.key) }) { first, _ in first }
     for name in try cgroups.children(client.supervisorCgroup + "/task") {
       let group: String = "\(client.supervisorCgroup)/task/\(name)"

@@ -170,6 +170,8 @@ final class HostSnapshots: Sendable {
 
     upkeep.submit { [self] in
       var opened: [String: StoredSnapshot] = [:]
+
+      // While a record cannot be read, `StoredSnapshot.removeIfUnused` removes nothing.
       for (id, sandbox) in (try? RecordedTasks.sandboxes(in: runtimeDirectory)) ?? [:] {
         for files in sandbox.snapshots where opened[files] == nil {
           opened[files] = try? StoredSnapshot(at: Files.parent(of: files))

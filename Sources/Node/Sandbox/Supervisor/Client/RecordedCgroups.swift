@@ -3,7 +3,7 @@ public import Linux
 /// Finds the cgroups of a supervisor's tasks. Calls block, and work while no supervisor runs.
 ///
 /// A cgroup's path does not follow from the task's id. Most tasks start in the group of a spare, which was made before the task
-/// was known, and cgroup v2 cannot rename a group. The supervisor of every release writes the path into the task's record
+/// was known, and cgroup v2 cannot rename a group. The supervisor writes the path into the task's record
 /// before the task runs, and that record is the only place to learn it.
 public struct RecordedCgroups: Sendable {
   private let runtime: RuntimeDirectory
@@ -17,16 +17,7 @@ public struct RecordedCgroups: Sendable {
   /// Returns the path of a task's cgroup below the mount points, or nil if the task has not begun or has ended.
   public func path(ofTask id: String) throws(SystemError) -> String? {
     let directory = runtime.task(id)
-    if directory.readExit() != nil { return nil }
-
-    do throws(SystemError) {
-      let bytes = try Files.read(directory.path + "/record")
-      // A first record is incomplete only while its task waits for it.
-      return (try? TaskRecord(decoding: bytes))?.cgroup
-    } catch {
-      if error.errno == .noSuchFile { return nil }
-      throw error
-    }
+    return directory.readExit() == nil ? try directory.readRecord()?.cgroup : nil
   }
 
   /// Returns the cgroup of every task that has one, by the task's id.

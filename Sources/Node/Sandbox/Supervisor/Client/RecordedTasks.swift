@@ -5,19 +5,12 @@ public import Linux
 public enum RecordedTasks {
   /// Each task's sandbox, by its id. Blocks.
   ///
-  /// - Throws: if a record is there but cannot be read, so that no task is overlooked.
+  /// - Throws: if a record is there but is damaged or cannot be read, so that no task is overlooked.
   public static func sandboxes(in runtimeDirectory: String) throws(SystemError) -> [String: Sandbox] {
     let runtime: RuntimeDirectory = .init(path: runtimeDirectory)
     var sandboxes: [String: Sandbox] = [:]
 
-    for id in try runtime.taskIDs() {
-      do throws(SystemError) {
-        let bytes: [UInt8] = try Files.read(runtime.task(id).path + "/record")
-        sandboxes[id] = (try? TaskRecord(decoding: bytes))?.spec.sandbox
-      } catch {
-        if error.errno != .noSuchFile { throw error }
-      }
-    }
+    for id in try runtime.taskIDs() { sandboxes[id] = try runtime.task(id).readRecord()?.spec.sandbox }
     return sandboxes
   }
 }

@@ -155,8 +155,9 @@ extension SupervisorServer {
     let hasEndedInOrder: Bool = try runtime.end.takeOrderlyEnd(isSameBoot: isSameBoot)
     for id in try runtime.taskIDs() {
       let directory = runtime.task(id)
-      guard let record = directory.readRecord(), record.spec.id == id, record.pid > 0 else {
-        // A crash before the first record: the child, if there was one, has not got its go and ends.
+      guard let record = try? directory.readRecord(), record.spec.id == id else {
+        // After a crash before the first record, the child has not got its go and ends by itself. The task of a damaged record
+        // is killed below, with the other groups that nobody knows.
         log("task \(id): it has no readable record, and is not adopted")
         directory.discard()
         continue

@@ -71,6 +71,7 @@ extension RuntimeDirectory {
 struct TaskDirectory {
   let path: String
 
+  var recordPath: String { path + "/record" }
   var outputPath: String { path + "/out" }
   var errorPath: String { path + "/err" }
 
@@ -95,18 +96,33 @@ struct TaskDirectory {
     (try? Files.read(path + "/status", limit: 64)).flatMap { InTaskInit.status(in: $0) }
   }
 
-  /// The first record. Written in place: the task is let go only when this has returned, so a torn one is never read.
+  /// The first record. A reader sees all of it or none. It is not synced, because no task outlives a power cut.
   func create(_ record: TaskRecord) throws(SystemError) {
-    try FileDescriptor.open(path + "/record", [.writeOnly, .create, .exclusive]).writeAll(record.encoded)
+    assert(record.pid > 0 && !record.cgroup.isEmpty, "a task is recorded when it has a process and a cgroup")
+    let draft = path + "/first-record"
+    try FileDescriptor.open(draft, [.writeOnly, .create, .exclusive]).writeAll(record.encoded)
+    try Files.rename(draft, to: recordPath)
   }
 
-  func write(_ record: TaskRecord) throws(SystemError) { try Files.replace(path + "/record", with: record.encoded) }
+  func write(_ record: TaskRecord) throws(SystemError) { try Files.replace(recordPath, with: record.encoded) }
   func write(_ exit: TaskExit) throws(SystemError) { try Files.replace(path + "/exit", with: exit.encoded) }
 
-  /// nil when there is none, or one that makes no sense (a crash between mkdir and the first record).
-  func readRecord() -> TaskRecord? {
-    (try? Files.read(path + "/record")).flatMap { try? TaskRecord(decoding: $0) }
+  /// Returns nil if there is no record: the task has not begun, or has been forgotten.
+  /// - Throws: if the record cannot be read or is damaged. Its task may be running.
+  func readRecord() throws(SystemError) -> TaskRecord? {
+    let bytes: [UInt8]
+    do { bytes = try Files.read(recordPath) } catch {
+      if error.errno == .noSuchFile { return nil }
+      throw error
+    }
+
+    // A record that was cut between two fields still decodes.
+    if let record = try? TaskRecord(decoding: bytes), record.pid > 0, !record.cgroup.isEmpty { return record }
+    throw SystemError(
+      "read", recordPath, .protocolError,
+      advice: "this task's record is damaged. Kill serai-supervisor: the next one ends this task, and keeps the others")
   }
+
   func readExit() -> TaskExit? { (try? Files.read(path + "/exit")).flatMap { try? TaskExit(decoding: $0) } }
 
   func remove() throws(SystemError) { try Files.removeTree(path) }
