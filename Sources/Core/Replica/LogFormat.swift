@@ -17,6 +17,8 @@ public enum LogFormat {
   static let replacements: UInt8 = 5
   /// The first format with `ClockCorrection`.
   static let clockCorrections: UInt8 = 5
+  /// The first format with `ClusterNaming`.
+  public static let clusterIDs: UInt8 = 7
   /// What a member is assumed to read while gossip does not know it.
   static let oldest: UInt8 = 1
 

@@ -58,6 +58,7 @@ public enum LogEntry: Sendable, Equatable {
   indirect case intentionChange(IntentionChange)
   indirect case autopilotConfiguration(AutopilotConfigurationUpdate)
   indirect case clockCorrection(ClockCorrection)
+  case clusterNaming(ClusterNaming)
   indirect case restorePiece(RestorePiece)
   indirect case restoreEnd(RestoreEnd)
 
@@ -70,7 +71,8 @@ public enum LogEntry: Sendable, Equatable {
   /// - 5: codes for why allocations and deployments end, the order of reports, clock corrections, disks, and when a dependency was tried again.
   ///   Release 0.4 reads up to this format.
   /// - 6: all that release 0.4 cannot store.
-  public static let newestFormat: UInt8 = 6
+  /// - 7: all that release 0.5 cannot store.
+  public static let newestFormat: UInt8 = 7
 
   /// The number that the log stores for this case.
   public var kind: UInt8 { identity.kind }
@@ -157,6 +159,7 @@ public enum LogEntry: Sendable, Equatable {
     case .intentionChange: (kind: 72, format: 3)
     case .autopilotConfiguration: (kind: 26, format: 1)
     case .clockCorrection: (kind: 85, format: 5)
+    case .clusterNaming: (kind: 170, format: 7)
     case .restorePiece: (kind: 27, format: 1)
     case .restoreEnd: (kind: 28, format: 1)
     }
@@ -220,6 +223,7 @@ public enum LogEntry: Sendable, Equatable {
     case .intentionChange(let value): payload(value)
     case .autopilotConfiguration(let value): payload(value)
     case .clockCorrection(let value): payload(value)
+    case .clusterNaming(let value): payload(value)
     case .restorePiece(let value): payload(value)
     case .restoreEnd(let value): payload(value)
     }
@@ -281,6 +285,7 @@ public enum LogEntry: Sendable, Equatable {
       case 72: try payload(LogEntry.intentionChange)
       case 26: try payload(LogEntry.autopilotConfiguration)
       case 85: try payload(LogEntry.clockCorrection)
+      case 170: try payload(LogEntry.clusterNaming)
       case 27: try payload(LogEntry.restorePiece)
       case 28: try payload(LogEntry.restoreEnd)
       default:

@@ -35,6 +35,8 @@ struct SnapshotHeader: Record {
   /// `StateReader.logFormat`; nil for 1.
   var logFormat: UInt64?
   var aclBootstrapIndex: UInt64 = 0
+  /// Nil for none.
+  var clusterID: Identifier?
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Format", &format)
@@ -47,6 +49,7 @@ struct SnapshotHeader: Record {
     v.field(8, "RestoredAt", &restoredAt)
     v.field(9, "LogFormat", &logFormat)
     v.field(60, "ACLBootstrapIndex", &aclBootstrapIndex)
+    v.field(170, "ClusterID", &clusterID)
   }
 }
 
@@ -98,6 +101,7 @@ private struct HeaderSection: SnapshotSection {
     header.restoredAt = reader.restoredAt == 0 ? nil : reader.restoredAt
     header.logFormat = reader.logFormat == 1 ? nil : UInt64(reader.logFormat)
     header.aclBootstrapIndex = reader.aclBootstrapIndex
+    header.clusterID = reader.clusterID.isNone ? nil : reader.clusterID
     writer.write(header, tag: SnapshotTag.header.rawValue)
     return false
   }
@@ -235,6 +239,7 @@ public struct StateDecoder: Sendable {
       state.reader.indexOffset = header.indexOffset ?? 0
       state.reader.restoredAt = header.restoredAt ?? 0
       state.reader.aclBootstrapIndex = header.aclBootstrapIndex
+      state.reader.clusterID = header.clusterID ?? .none
     case .specification: shared.specifications.append(Shared(try decode(Job.self)))
     case .metric: shared.metrics.append(Shared(try decode(PlacementMetric.self)))
     case .staged:

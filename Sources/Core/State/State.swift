@@ -138,6 +138,7 @@ public struct State: Sendable {
     case .intentionChange(let payload): try apply(payload, &changes)
     case .autopilotConfiguration(let payload): try apply(payload)
     case .clockCorrection(let payload): apply(payload, &changes)
+    case .clusterNaming(let payload): apply(payload)
     case .restorePiece(let payload): try apply(payload)
     case .restoreEnd(let payload): try apply(payload, &changes)
     }

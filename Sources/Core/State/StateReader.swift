@@ -91,6 +91,9 @@ public struct StateReader: Sendable {
   /// The index at which a saved state last took the place of the one before; 0 for never. Its records keep their older indexes,
   /// and yet each may have changed then: no blocking query has an index below this one.
   public internal(set) var restoredAt: UInt64 = 0
+  /// Tells this cluster from one that was founded at the same addresses. A restored snapshot brings its own. It is `none` until a
+  /// node has reported to servers that can all store it.
+  public internal(set) var clusterID: Identifier = .none
   /// The newest `LogEntry.format` among the entries that built this state. A server must read it to join the cluster.
   public internal(set) var logFormat: UInt8 = 1
   /// A restoration that is going on.

@@ -157,6 +157,14 @@ import Transport
       try #require(try await foreign.get("/v1/nodes").arrayValue == [])
       // As where an operator has begun anew with empty servers.
       try await own.kill()
+      try await until("it is refused", orSay: { client.logText }) {
+        client.logText.contains("another cluster's: tasks")
+      }
+      try await client.restart()
+      try #require(tasks(scratch).contains { $0.pid == task }, "the task was left alone")
+      try #require(try await foreign.get("/v1/nodes").arrayValue == [])
+
+      try Files.remove("\(client.dataFolder)/client/cluster-id")
       try await until("it goes to the only server there is", orSay: { client.logText }) {
         try await foreign.get("/v1/nodes").arrayValue?.count == 1 && tasks(scratch).isEmpty
       }

@@ -37,6 +37,7 @@ public enum ClientRPC {
   // - not found: it does not know the node (collected, or the server's data is new): the client registers again;
   // - permission denied: the node is known with another secret, or has another client that is there, so this is somebody
   //   else's id: trying again can't help as long as both run;
+  // - conflict: the node holds the data of another cluster: it keeps that, and tries again;
   // - no leader, unavailable: this server cannot answer now: the client tries another one.
 
   /// One message of the stream: four bytes of length, most significant first, and that many bytes of the record in the
@@ -108,6 +109,8 @@ public struct NodeRegisterRequest: Record {
   public var onlyIfKnown = false
   /// Admits a node that the servers do not know yet; empty if the client has none.
   public var introductionToken: String = ""
+  /// The cluster whose allocations or volumes the node holds; `none` if it has nothing to lose. No other cluster may admit it.
+  public var clusterID: Identifier = .none
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -126,6 +129,7 @@ public struct NodeRegisterRequest: Record {
     v.field(3, "Process", &process)
     v.field(4, "OnlyIfKnown", &onlyIfKnown)
     v.field(65, "IntroductionToken", &introductionToken)
+    v.field(170, "ClusterID", &clusterID)
   }
 }
 
@@ -363,6 +367,8 @@ public struct NodeHeartbeatResponse: Record {
   public var agreesOnImages: Bool = false
   /// Whether they hand out turns for template changes.
   public var rollsOutTemplates: Bool = false
+  /// The cluster's id; `none` while it has none.
+  public var clusterID: Identifier = .none
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -378,6 +384,7 @@ public struct NodeHeartbeatResponse: Record {
     v.field(145, "IsIneligible", &isIneligible)
     v.field(150, "AgreesOnImages", &agreesOnImages)
     v.field(151, "RollsOutTemplates", &rollsOutTemplates)
+    v.field(170, "ClusterID", &clusterID)
   }
 }
 

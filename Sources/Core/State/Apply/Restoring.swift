@@ -54,7 +54,9 @@ extension State {
     let offset = reader.indexOffset + (index - reader.index)
     // The log may still hold entries of the newer format.
     let logFormat = max(reader.logFormat, restored.reader.logFormat)
+    let clusterID = restored.reader.clusterID.isNone ? reader.clusterID : restored.reader.clusterID
     reader = restored.reader
+    reader.clusterID = clusterID
     reader.logFormat = logFormat
     columns = restored.columns
     reader.index = index

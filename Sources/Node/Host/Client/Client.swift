@@ -35,6 +35,7 @@ public actor Client {
   private let hooks: HookFactory?
   private let cloud: CloudPlatform = CloudPlatform()
   var identity = NodeIdentity(id: .none, secretID: .none)
+  let cluster: ClusterMemory
   private var metadata: NodeMetadataStore?
   var registeredNode = Node()
   private var bootEpoch: UInt32?
@@ -89,6 +90,7 @@ public actor Client {
     self.endpoint = endpoint
     self.store = store
     self.log = log.named("client")
+    cluster = ClusterMemory(stateDirectory: configuration.stateDirectory, log: self.log)
     drivers = DriverManager(configuration, log: log)
   }
 
@@ -181,16 +183,18 @@ public actor Client {
   }
 
   private func makeServerLink() -> ServerLink {
-    ServerLink(
-      endpoint: endpoint, servers: configuration.servers, identity: identity,
-      client: ServerLink.Client(
-        node: { [weak self] in await self?.node ?? Node() },
-        received: { [weak self] message in await self?.received(message) }, updates: updates,
-        hasAllocations: { [weak self] in await self?.runners.isEmpty == false },
-        isReached: { [weak self] reached in await self?.serversAreReached(reached) },
-        introductionToken: { [token = IntroductionToken(configuration), log] in await token.read(log: log) }),
-      log: log.named("rpc"))
+    var client = ServerLink.Client(
+      node: { [weak self] in await self?.node ?? Node() },
+      received: { [weak self] message in await self?.received(message) }, updates: updates,
+      hasAllocations: { [weak self] in await self?.hasAllocations ?? false },
+      isReached: { [weak self] reached in await self?.serversAreReached(reached) },
+      introductionToken: { [token = IntroductionToken(configuration), log] in await token.read(log: log) })
+    client.cluster = cluster
+    return ServerLink(
+      endpoint: endpoint, servers: configuration.servers, identity: identity, client: client, log: log.named("rpc"))
   }
+
+  private var hasAllocations: Bool { !runners.isEmpty || !unreadable.isEmpty || !unexplained.isEmpty }
 
   func fingerprint() async -> NodeFingerprint {
     let configuration = configuration

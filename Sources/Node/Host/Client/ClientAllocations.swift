@@ -76,8 +76,10 @@ extension Client {
     defer { arriving = [] }
     for id in message.removed { await remove(id) }
     if message.isComplete {
+      // Like a restored snapshot, another cluster has not released the disks that it does not know.
+      let rescuesDisks = await cluster.takeMove() || isRolledBack
       let wanted = Set(message.allocations.map(\.id))
-      for id in runners.keys where !wanted.contains(id) { await remove(id, afterRestore: isRolledBack) }
+      for id in runners.keys where !wanted.contains(id) { await remove(id, afterRestore: rescuesDisks) }
       for id in unexplained.keys where !wanted.contains(id) { endOrphans(of: id) }
       context?.initialSync.complete()
     }

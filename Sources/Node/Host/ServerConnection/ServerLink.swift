@@ -23,6 +23,8 @@ package actor ServerLink {
     var isReached: @Sendable (Bool) async -> Void
     /// The introduction token, or "".
     var introductionToken: @Sendable () async -> String = { "" }
+    /// Nil for a client that joins any cluster.
+    package var cluster: ClusterMemory?
 
     package init(
       node: @escaping @Sendable () async -> Node, received: @escaping @Sendable (NodeAllocationsMessage) async -> Void,
@@ -238,6 +240,11 @@ package actor ServerLink {
             "the servers refuse this node: if its data directory was copied from another node, delete it here",
             ["error": error.message])
           isRefused = true
+        } else if let error = error as? RPCError, error.code == .conflict, let path = client.cluster?.path {
+          log.error(
+            "these servers are another cluster's: tasks keep running, retrying. Restore a snapshot on the servers. To move "
+              + "this node to them instead, which stops its tasks, run `serai setup join` or delete \(path)",
+            ["error": error.message])
         } else if wasRegistered, servers.count > 1 {
           log.info("going to another server", ["reason": "\(error)"])
         } else if heartbeat == nil, ContinuousClock.now < quietUntil {
@@ -311,8 +318,8 @@ package actor ServerLink {
     }
   }
 
-  /// A server that does not know this node may have lost its data and made a cluster of its own, where every task would end. It
-  /// is believed only when no other one answers, or all that do say the same.
+  /// A server that does not know this node may have lost its data and made a cluster of its own. It is asked to admit the node
+  /// only when no other one answers, or all that do say the same.
   private func connectStrangersLast() async throws(RPCError) -> (address: String, connection: RPCConnection) {
     let others = servers.filter { !strangers.contains($0) }
     let (hedgeDelay, timeout): (Duration, Duration) = (Self.hedgeDelay + spread / 2, Self.beatTimeout + spread)
@@ -339,7 +346,11 @@ package actor ServerLink {
     var request = NodeRegisterRequest(node: node, secretID: identity.secretID, process: process)
     request.onlyIfKnown = onlyIfKnown
     request.introductionToken = await client.introductionToken()
+    let remembered = await client.cluster?.recall() ?? .none
+    let hasVolumes = node.hostVolumes.values.contains { !$0.id.isEmpty }
+    if await client.hasAllocations() || hasVolumes { request.clusterID = remembered }
     let answer: NodeHeartbeatResponse = try await Self.call(ClientRPC.register, request, over: connection)
+    await client.cluster?.remember(answer.clusterID)
     var generator: SystemRandomNumberGenerator = SystemRandomNumberGenerator()
     acceptance = (Identifier(using: &generator), node, Clock.realtimeNanoseconds)
     learn(answer.servers)
@@ -412,6 +423,7 @@ package actor ServerLink {
         log.info("the servers do not know this node any more, registering again")
         answer = try await register(await client.node(), over: connection)
       }
+      await client.cluster?.remember(answer.clusterID)
       learn(answer.servers)
       heard(answer, over: connection)
       if hasUnreportedChange { Task { await registerAgain() } }

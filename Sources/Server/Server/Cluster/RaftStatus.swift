@@ -34,6 +34,8 @@ public struct RaftStatus: Sendable {
   public var isAlone = false
   /// Whether all members read the entries of standbys, image digests and template rollouts.
   var supportsRollouts: Bool = false
+  /// Whether all members can store the cluster's id.
+  var supportsClusterID: Bool = false
   /// The current term.
   public var term: UInt64 = 0
   /// The last entry of the log.

@@ -225,6 +225,7 @@ actor ServerCore {
     var new = look { RaftStatus($0, id: id, members: &shownMembers, now: Clock.bootNanoseconds) }
     new.leaderless = leaderless
     new.supportsRollouts = look { $0.allRead(LogFormat.rollouts) }
+    new.supportsClusterID = look { $0.allRead(LogFormat.clusterIDs) }
     raftStatus.publish(new)
     return CoreExecutor.Turn(next: nextTurn(), isBusy: isBusy)
   }

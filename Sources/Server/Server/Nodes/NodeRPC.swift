@@ -122,7 +122,9 @@ struct NodeRPC: Subsystem {
       throw RPCError(
         .invalid, "node pool \"all\" is reserved, because it contains every node: set another node_pool")
     }
+    try await refuseForeignNode(request)
     try await identities.requireIntroduction(request)
+    await ensureClusterID()
     var node: Node = request.node
     (node.secretID, node.status) = (request.secretID, .ready)
     // All clients of a server that fails come at once, and have nothing new to say.
@@ -151,6 +153,7 @@ struct NodeRPC: Subsystem {
 
   private func heartbeat(_ request: NodeUpdateStatusRequest) async throws -> NodeHeartbeatResponse {
     if let timeToLive = try await core.heartbeat(request) {
+      await ensureClusterID()
       return response(timeToLive, index: reader.index, status: request.status, of: request.nodeID)
     }
     let node = try await authenticated(request.nodeID, request.secretID)
@@ -188,6 +191,7 @@ struct NodeRPC: Subsystem {
     response.index = index
     response.servers = [configuration.advertisedRPCAddress] + links.aliveAddresses
     response.status = status
+    response.clusterID = reader.clusterID
     response.enforcesACLs = configuration.acl.isEnabled
     response.agreesOnImages = raftStatus.supportsRollouts
     response.rollsOutTemplates = response.agreesOnImages && configuration.duties.rollsOutTemplates
