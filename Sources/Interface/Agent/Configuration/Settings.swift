@@ -2,6 +2,7 @@ internal import Artifact
 internal import ClientConfig
 internal import Codec
 internal import ConsulAPI
+internal import Doctor
 internal import Fingerprint
 internal import Glibc
 internal import Linux
@@ -303,6 +304,9 @@ struct Settings {
     result.oomKillsTask = section.oomKillsTask
     result.lxcfsDirectory = section.lxcfsDir
     result.dataDirectory = configuration.dataDir
+    result.instance = Installation.agentInstance(in: configuration.dataDir).map {
+      String(XXHash64.hash(Array($0.utf8)), radix: 16)
+    }
     result.copiesLargeChroot = section.copyLargeChroot
     result.startsIneligible = section.defaultIneligible
     result.supervisorPath = supervisorPath

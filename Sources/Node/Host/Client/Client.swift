@@ -234,6 +234,7 @@ public actor Client {
     if configuration.startsIneligible { node.schedulingEligibility = .ineligible }
     fingerprint.apply(to: &node, configuration: reloaded)
     node.attributes.merge(addedAttributes) { own, _ in own }
+    node.attributes[Node.instanceAttribute] = configuration.instance
     node.attributes[Node.bootEpochAttribute] = bootEpoch.map { String($0) }
     node.attributes[DataCopyRequest.rescuedDisksAttribute] = await rescuedDiskCount()
     node.attributes[DataCopyRequest.restoreAttribute] = await lastRestore()

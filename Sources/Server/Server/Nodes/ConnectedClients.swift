@@ -45,7 +45,17 @@ public final class ConnectedClients: Subsystem {
   /// whole machine does: both would run what is placed on the node.
   func refuseCopy(_ registration: NodeRegisterRequest) async throws(RPCError) {
     let (id, process) = (registration.node.id, registration.process)
-    guard !process.isNone, let node = reader.node(id)?.value, node.status == .ready else { return }
+    guard let node = reader.node(id)?.value, node.status == .ready else { return }
+
+    // The original's agent may be restarting, while its tasks run.
+    if registration.node.isOnAnotherMachine(than: node) {
+      throw RPCError(
+        .permissionDenied,
+        "node \(id) is ready as \"\(node.name)\" at \(node.httpAddr): this client has a copy of its identity. If the "
+          + "machine has only changed its address, wait: it is admitted when the node is down")
+    }
+
+    if process.isNone { return }
     var isThere = await hasClient(id, besides: process)
     if !isThere { isThere = await connection(toServerOf: id, besides: process) != nil }
     guard isThere else { return }

@@ -38,4 +38,26 @@ import Transport
     #expect(server.reader.clusterID == cluster)
     try await server.remove()
   }
+
+  @Test func aCopyWaitsUntilTheOriginalIsDown() async throws {
+    func place(_ node: inout Node, instance: String, address: String) {
+      node.attributes[Node.instanceAttribute] = instance
+      node.attributes["unique.network.ip-address"] = address
+      node.httpAddr = "127.0.0.1:4646"
+    }
+    let server = try await TestServer()
+    let original = try await FakeNode(server, "one") { place(&$0, instance: "first boot", address: "192.0.2.1") }
+    var node = original.node
+
+    place(&node, instance: "second boot", address: "192.0.2.1")
+    #expect(await register(node, over: original) == nil, "a reboot")
+    place(&node, instance: "second boot", address: "192.0.2.2")
+    #expect(await register(node, over: original) == nil, "a new address")
+
+    place(&node, instance: "copy", address: "192.0.2.3")
+    #expect(await register(node, over: original)?.message.contains("copy of its identity") == true)
+    try await original.beat(.down)
+    #expect(await register(node, over: original) == nil)
+    try await server.remove()
+  }
 }
