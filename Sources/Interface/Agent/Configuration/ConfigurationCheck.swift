@@ -35,7 +35,7 @@ enum ConfigurationCheck {
     if configuration.server.enabled { problems += configuration.server.autoscaler.problems }
     problems += NotifyConfiguration.problems(of: configuration.server.notify)
     problems += configuration.server.introduction.problems + configuration.audit.problems
-    problems += tlsProblems(configuration.tls)
+    problems += tlsProblems(configuration.tls) + unverifiedCallerProblems(configuration.tls, object)
     problems += ConsulSection.problems(of: configuration.consuls)
     if configuration.client.enabled, let problem = configuration.client.networks.problem {
       problems.append("client: \(problem)")
@@ -163,6 +163,15 @@ enum ConfigurationCheck {
       }
     }
     return problems
+  }
+
+  /// Whoever asks for callers' certificates believes that the API is closed. Only a file that turns all TLS off by name may keep the
+  /// option, as generated files do.
+  private static func unverifiedCallerProblems(_ tls: TLSSection, _ object: JSONObject) -> [String] {
+    let isTurnedOff = ["EnableHTTP", "EnableRPC"].allSatisfy { object["TLSConfig"]?[$0] == false }
+    guard tls.verifyHTTPSClient, !tls.enableHTTP, !isTurnedOff else { return [] }
+
+    return ["tls.verify_https_client verifies no caller without TLS: set tls.http = true, or remove the option"]
   }
 
   private static func gossipKeyProblem(_ text: String) -> String? {

@@ -116,9 +116,16 @@ import Testing
     }
   }
 
-  @Test func tlsOptionsWithoutTLSAreWarnings() throws {
-    let text =
-      "data_dir = \"/d\"\nclient { enabled = true }\ntls { verify_server_hostname = true verify_https_client = true }"
+  @Test func verificationWithoutTLSIsRefusedUnlessTLSIsTurnedOffByName() throws {
+    func file(_ options: String) -> String {
+      "data_dir = \"/d\"\nclient { enabled = true }\n"
+        + "tls { \(options) verify_server_hostname = true verify_https_client = true }"
+    }
+    for options in ["", "http = false", "rpc = false"] {
+      #expect(refusal(file(options)).contains("tls.verify_https_client"), "\(options)")
+    }
+
+    let text = file("http = false rpc = false")
     #expect(refusal(text).isEmpty)
     let warnings = ConfigurationCheck.warnings(try configuration(try parse(text)))
     #expect(warnings.count == 2 && warnings[0].contains("tls.http") && warnings[1].contains("tls.rpc"))
