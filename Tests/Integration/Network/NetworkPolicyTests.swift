@@ -102,7 +102,7 @@ struct NetworkPolicyTests {
       try await expect(
         ["\(remote):8001": 0, "\(six):8000": 7, "\(node):8000": 7, "\(node):9002": 7, "169.254.7.7:8000": 7],
         from: caller, agent)
-      try await apply("", agent)
+      try await apply(policy("allow"), agent)
       try await expect(["\(node):8000": 0, "169.254.7.7:8000": 0, "bad.test:8001": 0], from: caller, agent)
     }
   }
@@ -154,7 +154,8 @@ struct NetworkPolicyTests {
       try await host.output(
         "cd \(scratch.folder); mkdir cgi-bin; printf '#!/bin/sh\\necho; while echo; do sleep 0.1; done' > cgi-bin/flow; chmod +x cgi-bin/flow"
       )
-      try await apply(before != "deny" ? "" : policy(before, "\(Self.remote):8000", "\(Self.remote):8001"), agent)
+      try await apply(
+        before != "deny" ? policy("allow") : policy(before, "\(Self.remote):8000", "\(Self.remote):8001"), agent)
       let script = """
         cd /local; for p in 8000 8001; do (/bin/busybox wget -qO $p \(Self.remote):$p/cgi-bin/flow; echo $p >> ended) & done; sleep 600
         """
@@ -212,7 +213,7 @@ struct NetworkPolicyTests {
       let caller = try await agent.allocation(of: "caller", being: "running")
       try await expect(["api.test:8000": 0, "10.213.0.53:8001": 7], from: caller, agent)
 
-      try await apply("", agent)
+      try await apply(policy("allow"), agent)
       try await expect(["10.213.0.53:8001": 0], from: caller, agent)
 
       try await apply(policy("deny", "api.test:8000"), agent)
@@ -344,7 +345,7 @@ struct NetworkPolicyTests {
         let outcome = try await fetched(source)
         #expect(outcome.contains(words), "\(source): \(outcome)")
       }
-      try await apply(policy("deny", "\(Self.remote):8001"), agent)
+      try await apply(policy("deny", "\(Self.remote):8001") + "\ncapabilities {}", agent)
       #expect(try await fetched("\(open)/index.html").contains("network policy"))
       #expect(try await fetched("http://\(Self.remote):8001/index.html") == "fetched")
       let pull = try await agent.serai("task", "run", "-image", "\(hidden)/any:1")

@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct NamespaceClaimsTests {
   private func parse(_ text: String) throws -> Namespace {
-    try NamespaceSpecification.parse(Array(text.utf8), name: "shop", format: nil)
+    try NamespaceSpecification.parse(Array(text.utf8), name: "shop", format: nil).written
   }
 
   @Test func aFileWithExtraClaimsIsRefusedByName() throws {

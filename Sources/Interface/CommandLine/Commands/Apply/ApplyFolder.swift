@@ -14,7 +14,7 @@ struct ApplyFolder {
 
   private(set) var quotas: [Entry<QuotaSpec>] = []
   private(set) var pools: [Entry<NodePool>] = []
-  private(set) var namespaces: [Entry<Namespace>] = []
+  private(set) var namespaces: [Entry<NamespaceSpecification>] = []
   private(set) var policies: [Entry<ACLPolicy>] = []
   private(set) var hostVolumes: [Entry<DynamicHostVolume>] = []
   private(set) var csiVolumes: [Entry<CSIVolume>] = []
@@ -104,8 +104,8 @@ struct ApplyFolder {
       let pool: NodePool = try NodePoolSpecification.parse(bytes, name: path, format: format)
       pools.append(try define("node pool \"\(pool.name)\"", pool, path))
     case .namespace:
-      let namespace: Namespace = try NamespaceSpecification.parse(bytes, name: path, format: format)
-      namespaces.append(try define("namespace \"\(namespace.name)\"", namespace, path))
+      let file = try NamespaceSpecification.parse(bytes, name: path, format: format)
+      namespaces.append(try define("namespace \"\(file.written.name)\"", file, path))
     case .policy:
       try readPolicy(bytes, path)
     case .volume:

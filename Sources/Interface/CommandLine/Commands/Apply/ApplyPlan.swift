@@ -18,7 +18,7 @@ struct ApplyPlan {
     volumes = try planner.volumes(&problems)
 
     let changedFiles: Set<String> = Set(settings.map(\.path))
-    let namespaces: [String] = folder.namespaces.filter { changedFiles.contains($0.path) }.map(\.value.name)
+    let namespaces: [String] = folder.namespaces.filter { changedFiles.contains($0.path) }.map(\.value.written.name)
     let pools: [String] = folder.pools.filter { changedFiles.contains($0.path) }.map(\.value.name)
     let planned: [PlannedJob] = try problems.collect(folder.jobs) { entry in
       let job: Job = entry.value.job

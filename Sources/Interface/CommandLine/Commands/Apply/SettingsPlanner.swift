@@ -59,13 +59,13 @@ struct SettingsPlanner {
     }
   }
 
-  private func namespace(_ entry: ApplyFolder.Entry<Namespace>) throws -> SettingChange? {
-    let new: Namespace = entry.value
+  private func namespace(_ entry: ApplyFolder.Entry<NamespaceSpecification>) throws -> SettingChange? {
+    let old: Namespace? = try client.optional("/v1/namespace/\(entry.value.written.name.pathEncoded)")
+    let new: Namespace = entry.value.applied(to: old).namespace
     try StandaloneChecks.check(new)
     if !new.quota.isEmpty { try require(.quota, new.quota) }
     if let pool = new.nodePoolConfiguration?.defaultPool, !pool.isEmpty { try require(.nodePool, pool) }
 
-    let old: Namespace? = try client.optional("/v1/namespace/\(new.name.pathEncoded)")
     return try change("Namespace: \"\(new.name)\"", entry.path, from: old, to: new, isStoredAsWritten: true) {
       try run(namespaceApply, on: entry.path)
     }
@@ -189,7 +189,7 @@ struct SettingsPlanner {
       own = folder.pools.map(\.value.name)
       path = "/v1/node/pool/"
     case .namespace:
-      own = folder.namespaces.map(\.value.name)
+      own = folder.namespaces.map(\.value.written.name)
       path = "/v1/namespace/"
     case .policy, .volume, .job:
       return

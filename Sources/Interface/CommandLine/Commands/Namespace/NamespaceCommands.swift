@@ -41,7 +41,7 @@ let namespaceApply = Command(
   details: """
     Reads the namespace from an HCL file, or from standard input for "-". If no
     such file exists, the argument is the namespace's name, and settings that no
-    flag gives are left unchanged.
+    flag gives are left unchanged. Restrictions that a file leaves out stay too.
     """,
   flags: [
     .bool("json", "Read the file as JSON in the API's format."),
@@ -58,23 +58,25 @@ let namespaceApply = Command(
       throw UsageError("-\(flag) is for a namespace that is named; write it into \(argument)")
     }
     let bytes: [UInt8] = try LocalFile.read(argument)
-    namespace = try NamespaceSpecification.parse(
+    let file = try NamespaceSpecification.parse(
       bytes, name: argument == "-" ? "standard input" : argument,
       format: invocation.has("json") ? "json" : nil)
     for key in SpecificationFile.unknownKeys(of: Namespace.self, in: bytes) {
       invocation.terminal.printError("Warning: \(key) is ignored: a namespace in JSON has no such field")
+    }
+
+    let applied = file.applied(to: try invocation.client.optional("/v1/namespace/\(file.written.name.pathEncoded)"))
+    namespace = applied.namespace
+    if !applied.keptOptions.isEmpty {
+      invocation.terminal.printError(
+        "Kept what the file leaves out: \(applied.keptOptions.joined(separator: ", ")). To remove one, write it empty; "
+          + "a network_policy needs default = \"allow\"")
     }
   } else {
     namespace = try invocation.client.optional("/v1/namespace/\(argument.pathEncoded)") ?? Namespace()
     namespace.name = argument
     if let description = invocation.parsed.value("description") { namespace.description = description }
     if let quota = invocation.parsed.value("quota") { namespace.quota = quota }
-  }
-  if isFile, let old: Namespace = try? invocation.client.get("/v1/namespace/\(namespace.name.pathEncoded)"),
-    old.isStrict && namespace.isolation.isEmpty || old.egressMode == .deny && namespace.networkPolicy == nil
-  {
-    invocation.terminal.printError(
-      "Warning: the file leaves out the isolation or network_policy that is set, and so removes it")
   }
   // The servers keep these unless they are named.
   var body: JSONObject = try JSON.decode(JSONObject.self, from: JSON.encode(namespace))

@@ -3,10 +3,15 @@ internal import HCL
 internal import Model
 
 /// A namespace written down in a file: HCL, or the API's JSON.
-enum NamespaceSpecification {
+struct NamespaceSpecification {
+  /// Only what the file says.
+  let written: Namespace
+  /// The names in JSON of the fields that the file has, in lower case.
+  private let givenFields: Set<String>
+
   /// - Parameter format: `hcl` or `json`; nil to go by the file's name, and then by what it begins with.
   /// - Throws: `CommandFailure` with the place of a mistake.
-  static func parse(_ bytes: [UInt8], name: String, format: String?) throws -> Namespace {
+  static func parse(_ bytes: [UInt8], name: String, format: String?) throws -> NamespaceSpecification {
     let namespace = try SpecificationFile.decode(
       Namespace.self, bytes, name: name, what: "a namespace specification", format: format, schema: schema)
     guard !namespace.name.isEmpty else {
@@ -18,7 +23,36 @@ enum NamespaceSpecification {
     {
       throw CommandFailure("\(name): \(refusal)")
     }
-    return namespace
+
+    let fields = try SpecificationFile.decode(
+      JSONObject.self, bytes, name: name, what: "a namespace specification", format: format, schema: schema)
+    return NamespaceSpecification(written: namespace, givenFields: Set(fields.members.map { $0.key.lowercased() }))
+  }
+
+  /// Returns the namespace that this file makes of `old`, and the options that it has from there.
+  ///
+  /// A restriction that the file leaves out stays, so that an older file cannot remove one unnoticed.
+  func applied(to old: Namespace?) -> (namespace: Namespace, keptOptions: [String]) {
+    var namespace = written
+    var keptOptions: [String] = []
+
+    func keep<Value: Equatable>(_ path: WritableKeyPath<Namespace, Value>, _ field: String, option: String) {
+      guard let old, !givenFields.contains(field.lowercased()), old[keyPath: path] != written[keyPath: path] else {
+        return
+      }
+      namespace[keyPath: path] = old[keyPath: path]
+      keptOptions.append(option)
+    }
+
+    keep(\.quota, "Quota", option: "quota")
+    keep(\.capabilities, "Capabilities", option: "capabilities")
+    keep(\.nodePoolConfiguration, "NodePoolConfiguration", option: "node_pool_config")
+    keep(\.isolation, "Isolation", option: "isolation")
+    keep(\.serviceNames, "ServiceNames", option: "service_names")
+    keep(\.networkPolicy, "NetworkPolicy", option: "network_policy")
+    keep(\.maxPriority, "MaxPriority", option: "max_priority")
+    keep(\.trafficLimits, "TrafficLimits", option: "traffic_limits")
+    return (namespace, keptOptions)
   }
 
   private static let schema = BlockSchema([
