@@ -173,7 +173,7 @@ public struct ConsulConfiguration: Record {
 public struct ConsulIdentityDefaults: Record {
   /// The `aud` claim.
   public var audience: [String] = []
-  /// Zero for no expiry.
+  /// Zero for the default.
   public var ttl: Nanoseconds = .zero
   /// Whether the task gets the identity in its environment.
   public var env: Bool = false

@@ -1,3 +1,5 @@
+public import Codec
+
 extension WorkloadIdentity {
   /// The name of the identity that every task has.
   public static let defaultName: String = "default"
@@ -5,9 +7,15 @@ extension WorkloadIdentity {
   public static let clusterAudience: String = "nomadproject.io"
   /// The node attribute of clients that give tasks their identities. Those of earlier releases would ignore the block.
   public static let nodeAttribute: String = "nomad.workload_identity"
+  /// The lifetime of a token for another system, unless `ttl` says otherwise.
+  public static let defaultTTL: Nanoseconds = .hours(1)
 
   /// Whether the task gets to see the token.
   public var isExposed: Bool { env || file }
+
+  /// Whether this member of `JobTask.allIdentities`, or a service's identity, needs `defaultTTL`. Only the cluster's own API knows
+  /// when an allocation has ended, so any other system would accept a token without an expiry for ever.
+  public var lacksTTL: Bool { ttl == .zero && (audience.isEmpty || audience.contains { $0 != Self.clusterAudience }) }
 }
 
 extension JobTask {

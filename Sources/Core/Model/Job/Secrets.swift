@@ -78,7 +78,7 @@ public struct WorkloadIdentity: Record {
   public var filepath = ""
   /// The service that the identity is for.
   public var serviceName = ""
-  /// How long a token is valid, in nanoseconds; zero for as long as the allocation.
+  /// How long a token is valid, in nanoseconds; zero for as long as the allocation, but see `lacksTTL`.
   public var ttl: Nanoseconds = .zero
   /// Claims added to the token.
   public var extraClaims: [String: String] = [:]

@@ -137,7 +137,7 @@ enum ConfigurationCheck {
       ("rpc_upgrade_mode", tls.rpcUpgradeMode && !tls.enableRPC, "rpc"),
     ].filter(\.1).map {
       "tls.\($0.0) has no effect without tls.\($0.2) = true: connections are not encrypted or verified"
-    }
+    } + configuration.identityWarnings
   }
 
   /// What a client's configuration names must be on this host when the agent starts: a task that finds out later can't help it.

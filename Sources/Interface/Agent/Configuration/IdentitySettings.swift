@@ -1,4 +1,5 @@
 internal import JWT
+internal import Model
 internal import Server
 
 extension AgentConfiguration {
@@ -11,6 +12,17 @@ extension AgentConfiguration {
     result.algorithm = JWTAlgorithm(rawValue: server.identityAlgorithm) ?? .rs256
     result.vaultIdentities = VaultSettings(vaults).identities
     return result
+  }
+
+  /// Names the default identities that tasks would hold without a `ttl`. The agent still starts, for the sake of all other jobs.
+  var identityWarnings: [String] {
+    let ofVault = VaultSettings(vaults).identities.values.map { ("vault.default_identity", $0) }
+    let ofConsul = consuls.compactMap(\.identities.task).map { ("consul.task_identity", $0) }
+
+    return (ofVault + ofConsul).filter { $1.isExposed && $1.lacksTTL }.map { option, identity in
+      let effect = identity.env ? "jobs that would get it in their environment are refused" : "its file lasts an hour"
+      return "\(option) has no ttl, so \(effect): set ttl"
+    }
   }
 
   /// The mistakes in those options.

@@ -17,7 +17,10 @@ struct IdentityClaims {
     let services = selector.service.isEmpty ? [] : task?.services ?? group.services
     let service = services.first { $0.name == selector.service && $0.identity != nil }
     let identity = selector.service.isEmpty ? task?.allIdentities.first { $0.name == selector.name } : service?.identity
-    guard let identity else { return nil }
+    guard var identity else { return nil }
+
+    // A token that no task holds is signed anew for each login to Vault or Consul, so it needs no renewal.
+    if identity.lacksTTL, service != nil || !identity.isExposed { identity.ttl = WorkloadIdentity.defaultTTL }
     (self.identity, self.allocation, self.task, self.service) = (identity, allocation, task, service)
   }
 

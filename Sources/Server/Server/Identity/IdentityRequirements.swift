@@ -1,3 +1,4 @@
+internal import Codec
 internal import Model
 
 extension Job {
@@ -27,6 +28,13 @@ extension Job {
     }
   }
 
+  /// Gives `WorkloadIdentity.defaultTTL` to the identities that tasks hold. Clients renew a token only if the job has its `ttl`.
+  mutating func addIdentityLifetimes() {
+    for group in taskGroups.indices {
+      for index in taskGroups[group].tasks.indices { taskGroups[group].tasks[index].addIdentityLifetimes() }
+    }
+  }
+
   /// A sentence for each task that could never get what it wants from Vault.
   func vaultProblems(_ configuration: IdentityConfiguration) -> [String] {
     var problems: [String] = []
@@ -45,5 +53,18 @@ extension Job {
       }
     }
     return problems
+  }
+}
+
+extension JobTask {
+  fileprivate mutating func addIdentityLifetimes() {
+    // The default identity comes first.
+    for (index, completed) in allIdentities.enumerated() where completed.isExposed && completed.lacksTTL {
+      if index == 0 {
+        identity?.ttl = WorkloadIdentity.defaultTTL
+      } else {
+        identities?[index - 1].ttl = WorkloadIdentity.defaultTTL
+      }
+    }
   }
 }

@@ -3,7 +3,8 @@ public import Model
 /// The identities with which workloads log in to one Consul cluster, unless their job has others.
 public struct ConsulIdentities: Sendable {
   let service: WorkloadIdentity?
-  let task: WorkloadIdentity?
+  /// For each task with a `consul` block.
+  public let task: WorkloadIdentity?
 
   /// Nil where the client's own token is used.
   public init(service: WorkloadIdentity?, task: WorkloadIdentity?) {

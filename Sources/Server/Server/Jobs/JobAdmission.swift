@@ -160,6 +160,8 @@ public final class JobAdmission: Subsystem {
     job.addIdentityRequirements(configuration.identity)
 
     let found = StandaloneChecks.findings(of: job, given: given, driverFindings: configuration.driverFindings)
+    // After the validation, which says that this default applies.
+    job.addIdentityLifetimes()
     return (job, found.problems + problems(of: job), found.warnings + warnings(about: job))
   }
 

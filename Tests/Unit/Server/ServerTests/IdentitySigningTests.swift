@@ -94,6 +94,33 @@ import Transport
     try await server.remove()
   }
 
+  @Test func onlyATokenForTheClusterItselfHasNoExpiry() async throws {
+    let server = try await server()
+    let node = try await FakeNode(server, "one") { $0.attributes[WorkloadIdentity.nodeAttribute] = "true" }
+    let blocks = """
+      identity { env = true }
+      identity {
+        name = "held"
+        aud  = ["cloud"]
+        file = true
+      }
+      identity {
+        name = "login"
+        aud  = ["cloud"]
+      }
+      """
+    try await server.run(try job(blocks))
+    let allocation = try #require(server.allocations("web").first)
+
+    // The client renews by the job's figure.
+    #expect(allocation.group?.tasks.first?.allIdentities.map(\.ttl) == [.zero, .hours(1), .zero])
+    for (name, lifetime) in [("default", Nanoseconds.zero), ("held", .hours(1)), ("login", .hours(1))] {
+      #expect(IdentityClaims(IdentitySelector(task: "t", name: name), of: allocation)?.identity.ttl == lifetime)
+    }
+    #expect(try await !sign(node, allocation.id, "login").isEmpty)
+    try await server.remove()
+  }
+
   @Test func mistakesAreRefusedByName() async throws {
     let server = try await server()
     let cases = [
@@ -106,6 +133,7 @@ import Transport
       ("identity {\nname = \"a\"\nextra_claims = { who = \"root\" }\n}", "cannot choose its own claims"),
       ("identity {\nname = \"a\"\nfilepath = \"local/a\"\n}", "filepath needs file"),
       ("identity {\nname = \"a\"\nttl = \"1ms\"\n}", "at least 1s"),
+      ("identity {\nname = \"a\"\naud = [\"cloud\"]\nenv = true\n}", "set ttl"),
     ]
     for (block, cause) in cases {
       let job = try job(block)

@@ -33,7 +33,6 @@ extension JobValidator {
     require(Self.isName(identity.name, alsoOf: "-_"), "the name must be 1 to 128 letters, digits, - and _")
     require(identity.name != WorkloadIdentity.defaultName, "the default identity belongs in Identity, not Identities")
     if identity.audience.isEmpty { warn("it has no aud, so its token can be replayed to any system that trusts it") }
-    if identity.ttl == .zero { warn("it has no ttl, so other systems accept its token after the allocation has ended") }
     if identity.name.hasPrefix("vault_"), task.vault == nil { warn("the task has no vault block that would use it") }
   }
 
@@ -48,6 +47,18 @@ extension JobValidator {
     require(identity.serviceName.isEmpty, "service_name is only for the identity block of a service")
     if identity.env, identity.ttl > .zero, identity.changeMode != "restart" {
       warn("with env = true the task sees a renewed token only after a restart: set change_mode = \"restart\"")
+    }
+    if identity.isExposed, identity.lacksTTL { validateDefaultTTL(identity) }
+  }
+
+  /// A default is safe only where a renewal reaches the task without disturbing it.
+  private mutating func validateDefaultTTL(_ identity: WorkloadIdentity) {
+    if identity.env || identity.changeMode == "restart" {
+      fail(
+        "it has no ttl, so other systems would accept its token for ever: set ttl. A task sees a renewed variable only with "
+          + "change_mode = \"restart\"")
+    } else {
+      warn("it has no ttl, so its token lasts an hour: the task must read the renewed file, or set a longer ttl")
     }
   }
 

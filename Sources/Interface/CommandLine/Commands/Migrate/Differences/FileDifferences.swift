@@ -110,6 +110,9 @@ extension JobDifference {
       { task in
         (task.identities ?? []).contains { ($0.env || $0.file) && !$0.audience.contains("nomadproject.io") }
       },
+      identity.task("always expires", say: "an identity without a ttl lasts an hour, and needs a ttl if it is in env") {
+        $0.allIdentities.contains { $0.isExposed && $0.lacksTTL }
+      },
       identity.task("Token files are readable", say: "token files are readable only by the task's user") { task in
         !task.isContainer && (task.identity?.file == true || (task.identities ?? []).contains(where: \.file))
       },
