@@ -261,6 +261,7 @@ final class Agent: Sendable {
       stateDirectory: folder, allocationDirectory: allocations, servers: servers, httpPort: httpPort,
       supervisorPath: try SupervisorLocation.find())
     configuration.agentProgram = "/proc/self/exe"
+    configuration.privatePaths = PrivatePaths.all(configurationPaths: settings.files, object)
     configuration.networks.agentListeners = settings.listeners(
       of: configuration, http: httpPort, rpc: rpcPort, serf: parts.withLock { $0.membership?.port })
     let cgroup = settings.supervisorCgroup(stateDirectory: configuration.stateDirectory)

@@ -27,6 +27,8 @@ package struct RunnerContext: Sendable {
   package let log: Logger
   /// What the agent was started with, less what no task should see: what tasks inherit from.
   let hostEnvironment: [String: String]
+  /// Those of its variables that have lost a proxy's credentials.
+  let strippedProxies: [String: String]
   /// Which host ids each allocation's users are.
   let identifiers: UserIDRanges
   /// The ports below 1024 that the agent and the allocations hold.
@@ -55,7 +57,9 @@ package struct RunnerContext: Sendable {
     (self.configuration, self.store, self.updates, self.log) = (configuration, store, updates, log)
     (self.logForwarder, devices, makeHooks) = (logForwarder, drivers.devices, hooks)
     disk = DiskWatch(directory: configuration.allocationDirectory, isEnforced: configuration.enforcesEphemeralDisk)
-    hostEnvironment = HostVariables.ofAgent(denied: configuration.options["env.denylist"])
+    let ofAgent = HostVariables.ofAgent(denied: configuration.options["env.denylist"])
+    strippedProxies = ProxyCredentials.removed(from: ofAgent, inheriting: configuration.options["env.inherit"])
+    hostEnvironment = ofAgent.merging(strippedProxies) { _, stripped in stripped }
     identifiers = try UserIDRanges(configuration.options["userns.pool"])
     let idsInUse = try await ClientError.wrapping("read the user ids of running tasks") {
       try await drivers.tasks.userIDs()

@@ -100,7 +100,8 @@ extension AllocationRunner {
       handles[name]?.size = TaskSize(request.resources)
       await context.cores.started(attemptID)
       await context.memory.taskChanged(attemptID)
-      for note in handle.notes.map({ redacted($0, of: name) }) {
+      let proxyNote = ProxyCredentials.note(about: context.strippedProxies, in: environment.variables)
+      for note in handle.notes.map({ redacted($0, of: name) }) + [proxyNote].compactMap(\.self) {
         log.info("started with a reservation", ["task": name, "note": note])
         machine.members[name]?.machine.emit(.driverMessage(note, at: Moment.now.wall))
       }

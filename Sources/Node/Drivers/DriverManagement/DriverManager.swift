@@ -180,7 +180,7 @@ package actor DriverManager {
     if !volumes.isEmpty { hidden.append(volumes) }
 
     if let data = configuration.dataDirectory { hidden += ["\(data)/audit", "\(data)/server"] }
-    return hidden
+    return hidden + configuration.privatePaths
   }
 
   private static func makeRDMADevices(_ configuration: ClientConfiguration, log: Logger) -> RDMADevices? {

@@ -53,13 +53,8 @@ extension String {
   }
 
   /// This path without symbolic links; unchanged if it leads nowhere. Blocks.
-  var realPath: String { resolved(opening: [.path]) ?? self }
-
-  /// The same for a directory; nil if none is there. Blocks.
-  var realDirectory: String? { resolved(opening: [.path, .directory]) }
-
-  private func resolved(opening flags: OpenFlags) -> String? {
-    guard let file = try? OpenFile(FileDescriptor.open(self, flags)) else { return nil }
+  var realPath: String {
+    guard let file = try? OpenFile(FileDescriptor.open(self, [.path])) else { return self }
     return withExtendedLifetime(file) { (try? Files.readLink("/proc/self/fd/\(file.descriptor.number)")) ?? self }
   }
 }

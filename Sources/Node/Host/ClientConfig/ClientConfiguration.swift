@@ -157,6 +157,8 @@ public struct ClientConfiguration: Sendable {
   public var supervisorCgroup = "serai"
   /// `host:port` under which this agent's HTTP API is reached.
   public var httpAddress = ""
+  /// The agent's configuration and keys, which are empty in the root of a task.
+  public var privatePaths: [String] = []
   /// The value of `Node.instanceAttribute`; nil if unknown.
   public var instance: String?
   /// The ports that this agent listens on.

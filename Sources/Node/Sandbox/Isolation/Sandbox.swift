@@ -245,7 +245,7 @@ public struct ChrootEntry: Sendable, Equatable, Hashable {
   public var bind: BindIDs?
   /// Directories of the host below `source` that get overlays of their own.
   public var overlaidDirectories: [String] = []
-  /// Directories below `target` that appear empty.
+  /// Directories and files below `target` that appear empty.
   public var hiddenTargets: [String] = []
 
   /// The source of the bind, or the lower layer of the overlay.

@@ -56,7 +56,7 @@ struct RootLayout {
 
     for (index, path) in directories {
       let entry = root.entries[index]
-      var hidden = host.agentDirectories.filter { $0.lies(below: path) }
+      var hidden = host.hiddenPaths(below: path)
       let isConfiguration = entry.target == "/etc" || Self.configurationDirectories.contains(where: path.isWithin)
 
       if copiesEverything || isConfiguration {
@@ -138,6 +138,7 @@ struct RootLayout {
   /// Shows a snapshot in the place of its directory.
   mutating func meet(_ need: Need, with snapshot: StoredSnapshot) {
     sandbox.root?.entries[need.entry].snapshots[need.name] = snapshot.files
+    if need.source.kind == .configuration { uncoverOmissions(of: need) }
     guard let anchor = need.anchor else { return }
 
     if anchor == root.entries[need.entry].source {
@@ -146,9 +147,25 @@ struct RootLayout {
       sandbox.root?.entries[need.entry].overlaidDirectories.append(anchor)
     }
   }
+
+  /// What a snapshot leaves out needs no cover. That saves mounts, and lets a job put files of its own at those paths.
+  private mutating func uncoverOmissions(of need: Need) {
+    let entry = root.entries[need.entry]
+    guard need.name == entry.source else { return }
+
+    // The host's mounts are laid over the snapshot.
+    let directory = need.source.path
+    let mountPoints = host.mounts.mountPoints(below: directory)
+    let omitted = host.hiddenPaths(below: directory).filter { path in
+      !mountPoints.contains { $0.isWithin(path) || path.isWithin($0) }
+    }
+
+    let targets = omitted.compactMap { $0.path(below: directory) }.map { "\(entry.target)/\($0)" }
+    sandbox.root?.entries[need.entry].hiddenTargets.removeAll(where: targets.contains)
+  }
 }
 
-/// The host's mounts, and where the agent's own directories lie among them.
+/// The host's mounts, and where the agent's own directories and files lie among them.
 struct HostView {
   let mounts: MountTable
   /// Every path to one of them, without symbolic links.
@@ -157,7 +174,13 @@ struct HostView {
   /// Blocks.
   init(agentDirectories: [String]) {
     mounts = MountTable()
-    self.agentDirectories = agentDirectories.compactMap(\.realDirectory).flatMap(mounts.paths)
+    self.agentDirectories = agentDirectories.filter { Files.exists($0) }.map(\.realPath).flatMap(mounts.paths)
+  }
+
+  /// The agent's paths below a directory, without those that lie in another of them.
+  func hiddenPaths(below directory: String) -> [String] {
+    let paths = Set(agentDirectories.filter { $0.lies(below: directory) })
+    return paths.filter { !paths.contains(where: $0.lies(below:)) }.sorted()
   }
 
   /// The mount points below a directory, except the agent's own, such as the disks of allocations.

@@ -12,7 +12,7 @@ public final class TaskRoots: Sendable {
     let copiesLargeDirectories: Bool?
 
     /// - Parameters:
-    ///   - otherDirectories: the agent's directories besides `stateDirectory`. No task sees into any of them.
+    ///   - otherDirectories: the agent's directories and files besides `stateDirectory`. No task sees into any of them.
     ///   - copiesLargeDirectories: true copies every directory. False copies a Java runtime only for a `java` task.
     public init(stateDirectory: String, otherDirectories: [String], copiesLargeDirectories: Bool?) {
       self.stateDirectory = stateDirectory

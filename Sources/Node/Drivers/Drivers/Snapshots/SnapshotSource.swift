@@ -25,7 +25,7 @@ struct SnapshotSource {
     self.path = path
     self.kind = kind
 
-    let omitted = host.agentDirectories.filter { $0.lies(below: path) }
+    let omitted = host.hiddenPaths(below: path)
     let ids = reader.map { [$0.uid, $0.gid] + $0.groups } ?? []
     let identity = [path] + omitted + host.mountPoints(below: path) + ids.map { String($0) }
     key = kind.rawValue + "." + String(AttemptID.fnv1a(identity.joined(separator: "\0").utf8), radix: 16)

@@ -66,12 +66,12 @@ extension Child {
     return bindNamespaces[wanted]
   }
 
-  /// Covers an entry's hidden directories with an empty one.
+  /// Covers an entry's hidden directories and files with empty ones.
   func hideDirectories(of entry: ChrootEntry, reader: String) throws(SystemError) {
     for path in entry.hiddenTargets {
       do throws(SystemError) {
         let target = try openBelowEntry(path, reader: reader)
-        try newCover(isDirectory: true).attach(to: target)
+        try newCover(isDirectory: target.status().kind == .directory).attach(to: target)
       } catch {
         // The task cannot get there either.
         guard error.errno == .permissionDenied || error.errno == .noSuchFile else { throw error }

@@ -13,7 +13,7 @@ public final class SnapshotBuilder {
     public var reader: Account?
     /// Asked before each file. True ends the work with `cancelled`.
     public var isCancelled: @Sendable () -> Bool = { false }
-    /// Directories that stay empty.
+    /// Directories and files that stay empty.
     public var omitted: [String] = []
     /// The limit for all copies together.
     public var mostCopiedBytes: UInt64 = .max
@@ -241,7 +241,7 @@ public final class SnapshotBuilder {
     with writer: TreeWriter
   ) throws(SystemError) {
     let path = TreePath(bytes: name.utf8)
-    guard status.mountID == mountID else {
+    if isOmitted("\(directory.path)/\(name)", status) {
       _ = try writer.makeFile(path)
       return
     }

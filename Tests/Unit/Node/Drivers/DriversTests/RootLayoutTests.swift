@@ -30,6 +30,20 @@ import Testing
     return layout.sandbox
   }
 
+  @Test func theAgentsFilesAreHiddenOnceEach() {
+    let entry = ChrootEntry(folder.file("opt"), "/opt")
+    func hidden(_ paths: [String]) -> [String]? {
+      var sandbox = Sandbox(command: Command("true"))
+      sandbox.root = root([entry])
+      var layout = RootLayout(of: sandbox, root: root([entry]), on: HostView(agentDirectories: paths.map(folder.file)))
+      _ = layout.chooseForms(copiesEverything: false, isStrict: false, survey: WriteSurvey())
+      return layout.sandbox.root?.entries.first?.hiddenTargets
+    }
+
+    #expect(hidden(["opt", "opt/app/7/version", "opt/missing"]) == ["/opt/app/7/version"])
+    #expect(hidden(["opt/app/7/version", "opt/app", "opt/app"]) == ["/opt/app"])
+  }
+
   @Test func usrIsBoundOnlyWhereNothingIsLost() {
     let usr = ChrootEntry("/usr")
     #expect(layOut(usr).root?.entries.first?.bind == BindIDs(onlyOwner: nil, groups: [65534]))
