@@ -11,11 +11,12 @@ extension Sandbox {
     if task.isStrict { hardenContainer() }
     limits.diskRates = try await diskRates(of: task)
     projectLock = await neededProjectLock(of: task)
+    let volumeNotes = await guardExposedVolumes(of: task)
 
     // gVisor has a /proc of its own.
-    if task.config["runtime"]?.stringValue == "runsc" { return [] }
+    if task.config["runtime"]?.stringValue == "runsc" { return volumeNotes }
     let weightNotes = await notesOnDiskWeight()
-    return await weightNotes + useLXCFS(at: task.lxcfsDirectory)
+    return await volumeNotes + weightNotes + useLXCFS(at: task.lxcfsDirectory)
   }
 
   private func notesOnDiskWeight() async -> [String] {
@@ -37,10 +38,12 @@ extension Sandbox {
     [task.directories.allocation] + mounts.compactMap { if case .bind(let path) = $0.source { path } else { nil } }
   }
 
+  /// Whether the task can change the host's mounts and quotas.
+  var administersHost: Bool { userNamespace == nil && capabilities?.contains("sys_admin") != false }
+
   private func neededProjectLock(of task: TaskStart) async -> ProjectLock {
     // Who administers the host can change the quotas themselves, and may be there to do so, as a storage plugin is.
-    let isAdministrator: Bool = userNamespace == nil && capabilities?.contains("sys_admin") != false
-    guard root != nil, !isAdministrator else { return .open }
+    guard root != nil, !administersHost else { return .open }
 
     let paths: [String] = hostPaths(of: task)
     return await BlockingPool.mounts.run { paths.map(ProjectLock.init(at:)).max() ?? .open }

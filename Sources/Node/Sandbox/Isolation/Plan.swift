@@ -263,6 +263,7 @@ public struct Plan: Sendable, Equatable {
     var steps: [Step] = []
     // Before all of them: a host has little room for compiled filters (net.core.bpf_jit_limit), any task can use it up with
     // filters of its own, and only who is root on the host gets more. What follows are calls that the filter allows.
+    if sandbox.refusesSetuid { steps.append(.setuidLock) }
     let hasOnlyLock: Bool = sandbox.seccomp == .unconfined && sandbox.projectLock != .open
     if sandbox.seccomp == .standard || sandbox.seccomp.isForContainers || hasOnlyLock {
       steps.append(.seccomp(logging: sandbox.logsRefusedCalls))

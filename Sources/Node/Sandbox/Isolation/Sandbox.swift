@@ -63,6 +63,8 @@ public struct Sandbox: Sendable, Equatable {
   public var seccomp: SeccompPolicy = .standard
   /// What is refused besides, whatever the filter.
   public var projectLock: ProjectLock = .open
+  /// Whether chmod(2) refuses the set-user-id bit, whatever the filter. See `SetuidLock`.
+  public var refusesSetuid: Bool = false
   /// Whether programs of the processor's other ABIs (32-bit ones) may run; else such a call kills them.
   public var allowsForeignABI = false
   /// Whether the kernel's audit log names the refused calls.
@@ -411,7 +413,7 @@ extension Sandbox {
       && ambientCapabilities.allSatisfy { Capability.number(of: $0) == Capability.number(of: "net_bind_service") }
   }
   /// Whether the task is "nobody", and the job gives it no way to be or do more.
-  var staysNobody: Bool { (user == "nobody" || user == "65534") && gainsNoPrivileges }
+  public var staysNobody: Bool { (user == "nobody" || user == "65534") && gainsNoPrivileges }
   /// Whether an entry is read-only whatever its files' modes are. "nobody" owns nothing in the host's system directories.
   public func cannotWrite(in entry: ChrootEntry) -> Bool { isRootReadOnly || (entry.isSystemDirectory && staysNobody) }
   /// Whether the network namespace is not the host's.

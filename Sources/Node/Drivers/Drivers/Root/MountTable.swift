@@ -19,6 +19,11 @@ struct MountTable {
     return !Self.imageTypes.contains(type) && !Mount.kernelFileSystems.contains(type) && path.isDirectory
   }
 
+  /// Whether set-user-id files have an effect anywhere at or below a path.
+  func honoursSetuid(within path: String) -> Bool {
+    ([path] + mountPoints(below: path)).contains { mount(holding: $0)?.options.contains("nosuid") != true }
+  }
+
   /// A directory's own path, and those that other mounts of its disk give it.
   func paths(of directory: String) -> [String] {
     guard let own = mount(holding: directory), own.source.isAbsolutePath,

@@ -260,6 +260,7 @@ public struct Child {
       let keepsProgram: Bool = plan.executesInit || resources.runsFileTool
       let last: Int32 = hasCommandSocket ? InTaskInit.commandsDescriptor : keepsProgram ? 5 : 4
       try CurrentProcess.closeDescriptors(from: UInt32(last) + 1)
+    case .setuidLock: try CurrentProcess.installFilter(SetuidLock.program(), logging: false)
     case .seccomp(let logging):
       if let lock = plan.projectLock.program() { try CurrentProcess.installFilter(lock, logging: logging) }
       if isFiltered || plan.isUnconfined { return }

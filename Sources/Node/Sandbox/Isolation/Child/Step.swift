@@ -148,6 +148,8 @@ public enum Step: Sendable, Equatable {
   case gate
   case descriptors
   case seccomp(logging: Bool)
+  /// Unlike `seccomp` it also confines gVisor, which changes the files of volumes for its container.
+  case setuidLock
   case execute(Command, useInit: Bool)
   /// Have the task's init execute it instead.
   case passToInit(Command, terminal: Bool)
@@ -193,7 +195,7 @@ public enum Step: Sendable, Equatable {
     case .command: .command
     case .gate: .gate
     case .descriptors: .descriptors
-    case .seccomp, .broker: .seccomp
+    case .seccomp, .setuidLock, .broker: .seccomp
     case .execute, .passToInit: .execute
     }
   }

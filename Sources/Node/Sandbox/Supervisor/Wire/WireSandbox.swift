@@ -35,6 +35,7 @@ extension Sandbox: WireValue {
     list.field(75, &lxcfsDirectory)
     // An unknown lock counts as the strictest.
     projectLock = ProjectLock(rawValue: list.value(76, projectLock.rawValue, omitting: 0)) ?? .idsAndFlags
+    list.flag(170, &refusesSetuid)
     list.field(22, &isRootReadOnly)
     list.field(23, &files)
     list.field(24, &sysctls)
