@@ -13,6 +13,10 @@ int serai_port_map_id(int map);
 int serai_port_map_set(int map, uint32_t port, uint32_t value);
 /// Runs a program at each bind(2) of IPv4 and IPv6 sockets that are made in a cgroup v2 group.
 int serai_attach_bind_program(int cgroup, const void *instructions, uint32_t count);
+/// The same, in the place of the group's programs of that name, which has at most 15 characters.
+int serai_replace_bind_program(int cgroup, const char *name, const void *instructions, uint32_t count);
+/// The number by which BPF programs know the caller's network namespace; 0 before Linux 5.14.
+uint64_t serai_network_cookie(void);
 
 /// A Unix socket that is bound to a file.
 struct serai_bound_socket {

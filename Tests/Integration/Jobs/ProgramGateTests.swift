@@ -2,6 +2,8 @@ import Glibc
 import Linux
 import Testing
 
+private let hasBindHooks: Bool = (try? Proc.mounts().contains { $0.type == "cgroup2" }) == true
+
 /// What an `exec` task reaches of the host, tried on objects and ports of the test's own.
 @Suite(.enabled(if: isRoot, needsRoot)) struct ProgramGateTests {
   private static let once: String = "restart { attempts = 0 }\nreschedule { attempts = 0 }\n"
@@ -93,18 +95,47 @@ import Testing
     }
   }
 
+  @Test(.enabled(if: hasBindHooks, "it needs cgroup v2")) func noTaskTakesTheAgentsPortsWhileItIsDown() async throws {
+    try await Scratch.with { scratch in
+      let agent = try Agent(scratch, .both)
+      try await agent.start()
+      let otherPort = try FreePorts.next()
+      let program: String = """
+        import os, socket, time
+        while not os.path.exists("/local/go"): time.sleep(0.05)
+        for port in \(agent.httpPort), \(agent.rpcPort), \(otherPort):
+            s = socket.socket()
+            s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            try: s.bind(("127.0.0.1", port)); print("bound", flush=True)
+            except PermissionError: print("refused", flush=True)
+        time.sleep(600)
+        """
+      try await agent.submit("early", shellJob("early", script: "exec python3 -c '\n\(program)'"))
+      let id = try await agent.allocation(of: "early", being: "running").id
+      try await agent.restart()
+      try await agent.kill()
+
+      let folder = "\(agent.dataFolder)/alloc/\(id)"
+      try Files.replace(folder + "/early/local/go", with: [])
+      try await until("the task has tried") {
+        HostProcess.text(folder + "/alloc/logs/early.stdout.0") == "refused\nrefused\nbound\n"
+      }
+      try await agent.start()
+    }
+  }
+
   @Test func anAgentThatCannotStartNamesTheTaskOnItsPort() async throws {
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .both)
       try await agent.start()
-      // It tries until the agent lets go of the port, and then holds it until it is killed.
+      // The task holds the port that the agent is configured to use next.
+      let port = try FreePorts.next()
       let program: String = """
         import socket, time
         s = socket.socket()
         s.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        while True:
-            try: s.bind(("127.0.0.1", \(agent.httpPort))); s.listen(); break
-            except OSError: time.sleep(0.05)
+        s.bind(("127.0.0.1", \(port)))
+        s.listen()
         print("listening", flush=True)
         time.sleep(600)
         """
@@ -115,10 +146,12 @@ import Testing
       try await agent.kill()
       let output: String = "\(agent.dataFolder)/alloc/\(id)/alloc/logs/early.stdout.0"
       try await until("the task has the port") { HostProcess.text(output) == "listening\n" }
+      let original: String = HostProcess.text("\(scratch.folder)/agent.hcl")
+      try scratch.write("agent.hcl", original.replacing("http = \(agent.httpPort)", with: "http = \(port)"))
       try agent.launch()
       _ = try await agent.waitForEnd()
       let line: Substring = try #require(agent.logText.split(separator: "\n").last { $0.contains("failed to start") })
-      let holder: String = "of allocation \(id) listens on the http port \(agent.httpPort)"
+      let holder: String = "of allocation \(id) listens on the http port \(port)"
       #expect(line.contains(holder) && line.contains("early") && !line.contains("other\\"), "\(line)")
       let doctor: Outcome = try await scratch.run(
         try Programs.path("serai"), ["doctor", "-config", "\(scratch.folder)/agent.hcl"],
@@ -129,6 +162,7 @@ import Testing
       try #require(HostProcess.tasks(cgroup: scratch.name).contains { $0.pid == pid })
       kill(pid, SIGKILL)
       try await until("it has ended") { !Files.exists("/proc/\(pid)") }
+      try scratch.write("agent.hcl", original)
       try await agent.start()
     }
   }

@@ -46,7 +46,8 @@ package actor DriverManager {
       roots: TaskRoots.Settings(
         stateDirectory: configuration.stateDirectory,
         otherDirectories: Self.hiddenDirectories(configuration),
-        copiesLargeDirectories: configuration.copiesLargeChroot))
+        copiesLargeDirectories: configuration.copiesLargeChroot),
+      prepare: { await Self.closeAgentPorts(configuration, log: log) })
     plugins = Self.makePluginManager(configuration, link: link, devices: devices, log: log)
     tasks = SupervisorTasks(link: link, log: self.log) { [plugins] in await plugins.endOrphan($0) }
   }
@@ -181,6 +182,17 @@ package actor DriverManager {
 
     if let data = configuration.dataDirectory { hidden += ["\(data)/audit", "\(data)/server"] }
     return hidden + configuration.privatePaths
+  }
+
+  private static func closeAgentPorts(_ configuration: ClientConfiguration, log: Logger) async {
+    let ports = configuration.networks.agentPorts.map { UInt16(clamping: $0) }
+    if ports.isEmpty { return }
+
+    do {
+      try await BlockingPool.shared.run { try AgentPorts.close(ports, below: configuration.supervisorCgroup) }
+    } catch {
+      log.warn("a task on the host's network could take this agent's ports while it restarts", ["error": "\(error)"])
+    }
   }
 
   private static func makeRDMADevices(_ configuration: ClientConfiguration, log: Logger) -> RDMADevices? {

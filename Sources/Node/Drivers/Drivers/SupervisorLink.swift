@@ -13,6 +13,7 @@ public actor SupervisorLink {
   private(set) var memoryLimits: [String: Int] = [:]
   /// Nil: tasks see the host's directories through overlays on the live files.
   nonisolated let roots: TaskRoots?
+  private let prepare: @Sendable () async -> Void
   private var client: SupervisorClient?
   private var connecting: Task<Result<Made, SupervisorError>, Never>?
   /// Tasks that have ended and are not acknowledged yet.
@@ -24,8 +25,12 @@ public actor SupervisorLink {
   private var lostProcess: (@Sendable (String, UInt64) async -> Void)?
 
   /// A link that connects when it is first needed.
-  public init(launcher: SupervisorLauncher, roots: TaskRoots.Settings? = nil) {
+  /// - Parameter prepare: runs for each connection, when the supervisor's cgroup exists and before a task is started.
+  public init(
+    launcher: SupervisorLauncher, roots: TaskRoots.Settings? = nil, prepare: @escaping @Sendable () async -> Void = {}
+  ) {
     self.launcher = launcher
+    self.prepare = prepare
     self.roots = roots.map { TaskRoots($0, runtimeDirectory: launcher.runtimeDirectory) }
   }
 
@@ -40,7 +45,7 @@ public actor SupervisorLink {
   public func connection() async throws(SupervisorError) -> SupervisorClient {
     if let client { return client }
     if isClosed { throw SupervisorError(.disconnected, "this agent is shutting down") }
-    let attempt = connecting ?? Task { [launcher] in await Self.connect(launcher) }
+    let attempt = connecting ?? Task { [launcher, prepare] in await Self.connect(launcher, prepare) }
     connecting = attempt
     let result = await attempt.value
     // The first to come back takes the connection over; the others find it, or make the next attempt.
@@ -54,9 +59,12 @@ public actor SupervisorLink {
 
   /// Connects and asks for all tasks: nobody may use a connection before it is known which tasks there are, or a task
   /// that runs would count as lost.
-  private static func connect(_ launcher: SupervisorLauncher) async -> Result<Made, SupervisorError> {
+  private static func connect(_ launcher: SupervisorLauncher, _ prepare: () async -> Void) async -> Result<
+    Made, SupervisorError
+  > {
     do throws(SupervisorError) {
       let client = try await launcher.connectToCurrent()
+      await prepare()
       return .success(Made(client: client, tasks: try await client.list()))
     } catch {
       return .failure(error)

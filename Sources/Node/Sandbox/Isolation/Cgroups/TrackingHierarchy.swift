@@ -7,6 +7,8 @@ public struct TrackingHierarchy: Sendable, Equatable {
   public let mount: String
   /// The group of the process that was asked about, without a leading slash.
   public let group: String
+  /// Whether it is of cgroup v2, the only kind that takes BPF programs.
+  public let isUnified: Bool
 
   /// - Parameter groups: the text of /proc/<pid>/cgroup.
   public static func all(in mounts: [Proc.MountInfo], groups: String) -> [TrackingHierarchy] {
@@ -17,7 +19,9 @@ public struct TrackingHierarchy: Sendable, Equatable {
         fields[1].isEmpty
           ? mount.type == "cgroup2" : fields[1] == "name=systemd" && mount.superOptions.contains("name=systemd")
       }
-      return mount.map { TrackingHierarchy(mount: $0.target, group: String(fields[2].dropFirst())) }
+      return mount.map {
+        TrackingHierarchy(mount: $0.target, group: String(fields[2].dropFirst()), isUnified: fields[1].isEmpty)
+      }
     }
   }
 
@@ -28,6 +32,17 @@ public struct TrackingHierarchy: Sendable, Equatable {
 
   /// Whether the process is in the group at `path`, or below it.
   public func isInside(_ path: String) -> Bool { group == path || group.hasPrefix(path + "/") }
+
+  /// Returns those of the processes that are not in the group at `path`, or below it.
+  public func outsiders(among processes: [Int32], of path: String) throws(SystemError) -> [Int32] {
+    let mounts = try Proc.mounts()
+
+    return processes.filter { process in
+      // A process that has ended has no file.
+      let groups = (try? Files.readText("/proc/\(process)/cgroup")) ?? ""
+      return Self.all(in: mounts, groups: groups).contains { $0.mount == mount && !$0.isInside(path) }
+    }
+  }
 
   /// Moves processes into an existing group. 0 is the caller, and one that has ended is skipped.
   public func move(_ processes: [Int32], to path: String) throws(SystemError) {

@@ -38,8 +38,8 @@ extension SupervisorServer {
       // systemd removes a scope when its last process has ended, but on v1 only from the hierarchies that it manages.
       if isScope, cgroups.clonesIntoGroup { return }
       try cgroups.leave()
-      if !isScope { try ServiceEscape.removeGroups(cgroupName) }
       for group in ["\(cgroupName)/task", "\(cgroupName)/supervisor", cgroupName] { try cgroups.remove(group) }
+      if !isScope { try ServiceEscape.removeGroups(cgroupName) }
     } catch {
       log("clean up: \(error), ignoring")
     }

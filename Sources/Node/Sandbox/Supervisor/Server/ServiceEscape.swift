@@ -15,11 +15,16 @@ enum ServiceEscape {
   }
 
   /// On cgroup v1 the controllers' hierarchies are not those that systemd looks at. Moves this process there too, with the
-  /// tasks that an earlier supervisor left in the unit.
+  /// tasks that an earlier supervisor left in the unit. The v2 hierarchy gets the group on a host without systemd too, for
+  /// `AgentPorts`.
   static func leaveUnit(for cgroup: String, cgroups: any CgroupDriver) throws(SystemError) {
-    for hierarchy in try TrackingHierarchy.all() where !hierarchy.group.isEmpty && !hierarchy.isInside(cgroup) {
+    for hierarchy in try TrackingHierarchy.all() where !hierarchy.isInside(cgroup) {
+      guard hierarchy.isUnified || !hierarchy.group.isEmpty else { continue }
+
+      // A task with `LowPorts` has a group of its own there, which it must keep.
+      let tasks = try hierarchy.outsiders(among: try cgroups.processes(cgroup + "/task"), of: cgroup)
       try Files.makeDirectories("\(hierarchy.mount)/\(cgroup)/supervisor")
-      try hierarchy.move([0] + (try cgroups.processes(cgroup + "/task")), to: cgroup + "/supervisor")
+      try hierarchy.move([0] + tasks, to: cgroup + "/supervisor")
     }
   }
 
@@ -27,7 +32,9 @@ enum ServiceEscape {
   static func removeGroups(_ cgroup: String) throws(SystemError) {
     for hierarchy in try TrackingHierarchy.all() where hierarchy.isInside(cgroup) {
       try hierarchy.move([0], to: "")
-      for group in [cgroup + "/supervisor", cgroup] { try Files.removeDirectory("\(hierarchy.mount)/\(group)") }
+      for group in [cgroup + "/task", cgroup + "/supervisor", cgroup] {
+        try Files.removeDirectory("\(hierarchy.mount)/\(group)")
+      }
     }
   }
 }
