@@ -59,6 +59,7 @@ public enum LogEntry: Sendable, Equatable {
   indirect case intentionChange(IntentionChange)
   indirect case autopilotConfiguration(AutopilotConfigurationUpdate)
   indirect case clockCorrection(ClockCorrection)
+  case clusterNaming(ClusterNaming)
   indirect case restorePiece(RestorePiece)
   indirect case restoreEnd(RestoreEnd)
 
@@ -160,6 +161,7 @@ public enum LogEntry: Sendable, Equatable {
     case .intentionChange: (kind: 72, format: 3)
     case .autopilotConfiguration: (kind: 26, format: 1)
     case .clockCorrection: (kind: 85, format: 5)
+    case .clusterNaming: (kind: 170, format: 7)
     case .restorePiece: (kind: 27, format: 1)
     case .restoreEnd: (kind: 28, format: 1)
     }
@@ -224,6 +226,7 @@ public enum LogEntry: Sendable, Equatable {
     case .intentionChange(let value): payload(value)
     case .autopilotConfiguration(let value): payload(value)
     case .clockCorrection(let value): payload(value)
+    case .clusterNaming(let value): payload(value)
     case .restorePiece(let value): payload(value)
     case .restoreEnd(let value): payload(value)
     }
@@ -286,6 +289,7 @@ public enum LogEntry: Sendable, Equatable {
       case 72: try payload(LogEntry.intentionChange)
       case 26: try payload(LogEntry.autopilotConfiguration)
       case 85: try payload(LogEntry.clockCorrection)
+      case 170: try payload(LogEntry.clusterNaming)
       case 27: try payload(LogEntry.restorePiece)
       case 28: try payload(LogEntry.restoreEnd)
       default:

@@ -13,6 +13,7 @@ public actor SupervisorLink {
   private(set) var memoryLimits: [String: Int] = [:]
   /// Nil: tasks see the host's directories through overlays on the live files.
   nonisolated let roots: TaskRoots?
+  private let prepare: @Sendable () async -> Void
   private var client: SupervisorClient?
   private var connecting: Task<Result<Made, SupervisorError>, Never>?
   /// Tasks that have ended and are not acknowledged yet.
@@ -24,8 +25,12 @@ public actor SupervisorLink {
   private var lostProcess: (@Sendable (String, UInt64) async -> Void)?
 
   /// A link that connects when it is first needed.
-  public init(launcher: SupervisorLauncher, roots: TaskRoots.Settings? = nil) {
+  /// - Parameter prepare: runs for each connection, when the supervisor's cgroup exists and before a task is started.
+  public init(
+    launcher: SupervisorLauncher, roots: TaskRoots.Settings? = nil, prepare: @escaping @Sendable () async -> Void = {}
+  ) {
     self.launcher = launcher
+    self.prepare = prepare
     self.roots = roots.map { TaskRoots($0, runtimeDirectory: launcher.runtimeDirectory) }
   }
 
@@ -40,7 +45,7 @@ public actor SupervisorLink {
   public func connection() async throws(SupervisorError) -> SupervisorClient {
     if let client { return client }
     if isClosed { throw SupervisorError(.disconnected, "this agent is shutting down") }
-    let attempt = connecting ?? Task { [launcher] in await Self.connect(launcher) }
+    let attempt = connecting ?? Task { [launcher, prepare] in await Self.connect(launcher, prepare) }
     connecting = attempt
     let result = await attempt.value
     // The first to come back takes the connection over; the others find it, or make the next attempt.
@@ -54,9 +59,12 @@ public actor SupervisorLink {
 
   /// Connects and asks for all tasks: nobody may use a connection before it is known which tasks there are, or a task
   /// that runs would count as lost.
-  private static func connect(_ launcher: SupervisorLauncher) async -> Result<Made, SupervisorError> {
+  private static func connect(_ launcher: SupervisorLauncher, _ prepare: () async -> Void) async -> Result<
+    Made, SupervisorError
+  > {
     do throws(SupervisorError) {
       let client = try await launcher.connectToCurrent()
+      await prepare()
       return .success(Made(client: client, tasks: try await client.list()))
     } catch {
       return .failure(error)
@@ -194,8 +202,14 @@ public actor SupervisorLink {
 
   /// The host ids of the supervisor's tasks, by allocation.
   public func userIDs() async throws(SystemError) -> [String: UserNamespace] {
-    let sandboxes: [String: Sandbox] = try await BlockingPool.shared.run { [directory] () throws(SystemError) in
-      try RecordedTasks.sandboxes(in: directory)
+    let sandboxes: [String: Sandbox]
+    do { sandboxes = try await recordedSandboxes() } catch {
+      // No supervisor has run here yet.
+      if error.errno == .noSuchFile { return [:] }
+
+      // A power cut leaves damaged records, which a new supervisor removes. If none starts, the damage is what to report.
+      _ = try? await connection()
+      sandboxes = try await recordedSandboxes()
     }
 
     var ranges: [String: UserNamespace] = [:]
@@ -204,6 +218,12 @@ public actor SupervisorLink {
       ranges[allocation.description] = UserNamespace(firstID: ids.firstID, firstHighID: ids.firstHighID)
     }
     return ranges
+  }
+
+  private func recordedSandboxes() async throws(SystemError) -> [String: Sandbox] {
+    try await BlockingPool.shared.run { [directory] () throws(SystemError) in
+      try RecordedTasks.sandboxes(in: directory)
+    }
   }
 
   /// Lets the supervisor, and this link, forget an ended task.
