@@ -585,8 +585,9 @@ func targets(neededBy roots: [String], among all: [Target], orUsed used: [String
 }
 
 // SwiftPM compiles a target again only when a direct dependency has changed, but the layout of a struct also comes from those
-// below. So it is told of them all.
-let importedTargets: [[Target]] = allTargets.map { targets(neededBy: [$0.name], among: allTargets, orUsed: [:]) }
+// below. So it is told of them all. `make check` reads these lists from `swift package dump-package`, with `usedByTests` added.
+let alsoListed: [String: [String]] = Context.environment["SERAI_LIST_USED"] == nil ? [:] : usedByTests
+let importedTargets: [[Target]] = allTargets.map { targets(neededBy: [$0.name], among: allTargets, orUsed: alsoListed) }
 for (target, imported) in zip(allTargets, importedTargets) where !target.dependencies.isEmpty {
   target.dependencies = imported.filter { $0 !== target }.map { .init(stringLiteral: $0.name) }
 }

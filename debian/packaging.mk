@@ -13,12 +13,7 @@ VERSION ?= $(RELEASE_VERSION)$(shell TZ=UTC $(GIT) log -1 --date=format-local:%Y
 DEB = $(PACKAGE_FOLDER)/serai_$(VERSION)_$(ARCH).deb
 TARBALL = serai-$(VERSION)-linux-$(MACHINE)
 
-.PHONY: commit-header package-files deb-setup check-floor
-
-# For `serai version`. The compiler does not notice a header that appears, so its one includer is touched too.
-commit-header:
-	@line='#define SERAI_COMMIT "$(or $(COMMIT),unknown)"'; grep -sqxF "$$line" CShims/CCommit/commit.h || \
-	  { echo "$$line" >CShims/CCommit/commit.h && touch CShims/CCommit/serai_commit.c; }
+.PHONY: package-files check-floor
 
 install: $(NEEDS_PROGRAMS) ## install the programs, unit, configuration, man page and completions; PREFIX=/usr/local, DESTDIR=
 	EMULATOR=$(EMULATOR) debian/common/install.sh $(PROGRAM_FOLDER)
@@ -42,10 +37,9 @@ tarball: package-files ## the programs with an install script, as .build/serai-*
 
 # debian/control asks for this flavour of libcurl.
 PACKAGES.deb := libcurl4-gnutls-dev pkg-config $(PACKAGES.build) debhelper dpkg-dev build-essential lintian
-deb-setup: packages-deb
 
 # dpkg-buildpackage works on a copy of debian/, so that the checkout stays clean and the changelog can name the commit.
-deb: deb-setup package-files ## the Debian package, as .build/serai_*.deb, checked by lintian; LINTIAN=true skips that
+deb: packages-deb package-files ## the Debian package, as .build/serai_*.deb, checked by lintian; LINTIAN=true skips that
 	rm -f $(PACKAGE_FOLDER)/serai_*_$(ARCH).deb && mkdir $(WORK)/source && cp -r debian $(WORK)/source
 	sed -i '1s/(.*)/($(VERSION))/' $(WORK)/source/debian/changelog
 	cd $(WORK)/source && $(PACKAGE_ENVIRONMENT) SOURCE=$(CURDIR) PROGRAMS=$(FILES) SYSROOT=$(SYSROOT) \

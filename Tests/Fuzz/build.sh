@@ -2,7 +2,7 @@
 # build.sh SOURCE: builds a libFuzzer target as .build/fuzz-<name>/fuzz, with every module that its source imports, at first or
 # at second hand. The modules are found by their import lines, so nothing has to be listed here when one gets a new import.
 # All targets share them in .build/fuzz-modules.
-# build.sh --check SOURCE...: only compiles the targets, against the modules of the debug build.
+# build.sh --check FOLDER SOURCE...: only compiles the targets, against the modules of the debug build in FOLDER.
 # Lists of files and flags are split into words on purpose; no name in them has a space.
 # shellcheck disable=SC2013,SC2046,SC2086
 set -eu
@@ -16,16 +16,17 @@ for shim in CShims/*; do
 done
 
 if [ "$1" = --check ]; then
-  shift
+  debug=$2
+  shift 2
   # SwiftPM names the package after the checkout's folder, and writes the module maps that shims lack.
   swift="$swift -package-name $(basename "$PWD" | tr -c '[:alnum:]\n' _ | tr '[:upper:]' '[:lower:]')"
   for shim in CShims/*; do
-    map=.build/debug/$(basename "$shim").build/module.modulemap
+    map=$debug/$(basename "$shim").build/module.modulemap
     if [ -f "$map" ]; then swift="$swift -Xcc -fmodule-map-file=$map"; fi
   done
   status=0
   for source; do
-    $swift -I .build/debug/Modules -module-cache-path .build/fuzz-check -module-name "$(basename "$source" .swift)" \
+    $swift -I $debug/Modules -module-cache-path .build/fuzz-check -module-name "$(basename "$source" .swift)" \
       -emit-sil "$source" -o /dev/null || status=1
   done
   exit $status

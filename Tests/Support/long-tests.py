@@ -14,7 +14,7 @@ from pathlib import Path
 
 DEFAULT_SETTINGS: dict[str, str] = {"FUZZ_SECONDS": "60", "TOUR_SECONDS": "3600"}
 # Only the maintainers have the reference implementations.
-REQUIRED_VARIABLES: dict[str, str] = {"test-oracles": "SERAI_ORACLES"}
+REQUIRED_VARIABLES: dict[str, str] = {"oracles": "SERAI_ORACLES"}
 
 
 @dataclass
@@ -56,12 +56,14 @@ def stored_result(folder: Path, part: str) -> Result | None:
 
 def run_part(folder: Path, part: str) -> None:
     log = folder / f"{part}.log"
-    print(f"== make {part}: the output goes to {log}", flush=True)
+    goal = "fuzz" if part.startswith("fuzz-") else "test-long"
+    name = part.removeprefix("fuzz-")
+    print(f"== make {goal} NAME={name}: the output goes to {log}", flush=True)
 
     # A file, not a pipe: a process that a failed test has left behind would keep a pipe open.
     started = time.monotonic()
     with log.open("w") as output:
-        command = ["make", "--no-print-directory", part]
+        command = ["make", "--no-print-directory", goal, f"NAME={name}"]
         status = subprocess.call(command, env=DEFAULT_SETTINGS | os.environ, stdout=output, stderr=output)
 
     result = Result(has_passed=status == 0, seconds=round(time.monotonic() - started))
@@ -99,7 +101,7 @@ def report(folder: Path, parts: list[str]) -> bool:
 def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("results", type=Path, help="gets a folder for each commit")
-    parser.add_argument("parts", nargs="+", help="targets of make")
+    parser.add_argument("parts", nargs="+", help="names of `make test-long`, and those of `make fuzz` as fuzz-NAME")
     parser.add_argument("--minutes", type=float, default=float("inf"), help="start no further part after this time")
     options = parser.parse_args()
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Runs a Swift Testing bundle in several processes; `make test` calls this.
+"""Runs a Swift Testing bundle in several processes; `make test` and `make check` call this.
 
 Tests that start agents and tasks often wait, so each of their suites gets a process, and a few run at a time. Every other
 test target gets one too. As root each process has a network namespace of its own: ports cannot collide, and no traffic can
@@ -44,7 +44,7 @@ TIME_LIMIT: int = 1200
 
 @dataclass(frozen=True)
 class Batch:
-    """Suites that run in one process, or another command that runs tests."""
+    """Suites and single tests that run in one process, or another command that runs tests."""
 
     name: str
     suites: list[str] = field(default_factory=list)
@@ -131,10 +131,9 @@ class Runner:
         self.skipped: dict[str, str] = {}
         log.write_text("")
 
-    def suites(self) -> list[str]:
-        """Returns `Target.Suite` for every top-level suite, and `Target.test()` for every test outside of one."""
-        listing: str = subprocess.run([*self.command, "--list-tests"], check=True, capture_output=True, text=True).stdout
-        return sorted({line.split("/")[0] for line in listing.splitlines() if line})
+    def list_tests(self) -> list[str]:
+        """Returns `Target.Suite/test()` for every test, or `Target.test()` if it is in no suite."""
+        return subprocess.run([*self.command, "--list-tests"], check=True, capture_output=True, text=True).stdout.split()
 
     def command_for(self, batch: Batch, events: str) -> list[str]:
         if batch.command:
@@ -218,7 +217,7 @@ class Runner:
 
         suites: dict[str, Cost] = {}
         for name, cost in self.tests.items():
-            suite: Cost = suites.setdefault(name.split("/")[0], Cost())
+            suite: Cost = suites.setdefault(suite_of(name), Cost())
             suite.wall += cost.wall
             suite.cpu += cost.cpu
 
@@ -227,7 +226,7 @@ class Runner:
                 print(cost_table(title, costs, "cpu"), file=log)
 
     def report_skips(self) -> None:
-        expected: set[str] = set(EXPECTED_SKIPS.read_text().splitlines())
+        expected: set[str] = set(listed_names(EXPECTED_SKIPS))
         if self.skipped:
             print("\nskipped:")
         for name, reason in sorted(self.skipped.items()):
@@ -242,6 +241,18 @@ class Runner:
         self.is_stopping = True
 
 
+def listed_names(file: Path) -> list[str]:
+    return [line for line in file.read_text().splitlines() if line and not line.startswith("#")]
+
+
+def suite_of(test: str) -> str:
+    return test.split("/")[0]
+
+
+def target_of(name: str) -> str:
+    return name.split(".")[0]
+
+
 def main() -> int:
     parser: argparse.ArgumentParser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("bundle")
@@ -253,6 +264,7 @@ def main() -> int:
     parser.add_argument("--first", nargs="*", default=[], help="long suites or targets, which should not start last")
     parser.add_argument("--only", default="", help="run only the suites in whose name this pattern is found")
     parser.add_argument("--skip", help="leave out the suites in whose name this pattern is found")
+    parser.add_argument("--also", type=Path, help="a file that lists single tests, which must exist and run whatever the patterns say")
     parser.add_argument("--follow", action="store_true", help="show the tests' output as it comes; for one process at a time")
     parser.add_argument("--browser", type=shlex.split, help="the command of the browser tests")
     options: argparse.Namespace = parser.parse_args()
@@ -261,9 +273,16 @@ def main() -> int:
     runner: Runner = Runner(options.bundle, options.log, options.follow)
     signal.signal(signal.SIGINT, runner.stop)
     signal.signal(signal.SIGTERM, runner.stop)
-    all_suites: list[str] = runner.suites()
+    all_tests: list[str] = runner.list_tests()
+    all_suites: list[str] = sorted(set(map(suite_of, all_tests)))
     suites = [suite for suite in all_suites if re.search(options.only, suite) and not (options.skip and re.search(options.skip, suite))]
-    if not suites:
+
+    listed_tests: list[str] = listed_names(options.also) if options.also else []
+    if missing := [test for test in listed_tests if test not in all_tests]:
+        print(f"no such test: {', '.join(missing)}; correct {options.also}", file=sys.stderr)
+        return 2
+    selected: list[str] = suites + [test for test in listed_tests if suite_of(test) not in suites]
+    if not selected:
         print(f"no suite matches {options.only}", file=sys.stderr)
         return 2
     batches: dict[str, Batch] = {}
@@ -271,13 +290,16 @@ def main() -> int:
         batches["browser tests"] = Batch("browser tests", command=options.browser)
     elif options.browser:
         runner.skipped["browser tests"] = "need root"
-    for suite in suites:
-        if suite not in options.computing + options.alone:
-            target: str = suite.split(".")[0]
-            name: str = suite if target in options.split or suite in options.first else target
-            batches.setdefault(name, Batch(name)).suites.append(suite)
-    known: set[str] = {*all_suites, *(suite.split(".")[0] for suite in all_suites)}
-    if unknown := [name for name in options.computing + options.alone + options.first if name not in known]:
+    for selection in selected:
+        if selection not in options.computing + options.alone:
+            suite: str = suite_of(selection)
+            name: str = suite if target_of(suite) in options.split or suite in options.first else target_of(suite)
+            batches.setdefault(name, Batch(name)).suites.append(selection)
+
+    # The bundle may have been built with only some of the targets.
+    known: set[str] = {*all_suites, *map(target_of, all_suites)}
+    named: list[str] = options.computing + options.alone + options.first
+    if unknown := [name for name in named if target_of(name) in known and name not in known]:
         print(f"no such suite: {', '.join(unknown)}; correct the lists in Tests/tests.mk", file=sys.stderr)
         # The other lists only save time.
         if set(unknown) & set(options.alone):
@@ -300,7 +322,8 @@ def main() -> int:
     if runner.failures or runner.is_stopping:
         print(f"what failed (the whole output is in {options.log}):", *runner.failures, sep="\n")
         return 1
-    print(f"✔ Test run with {runner.count} tests in {len(suites)} suites passed after {time.monotonic() - started:.0f} seconds.")
+    suite_count: int = len(set(map(suite_of, selected)))
+    print(f"✔ Test run with {runner.count} tests in {suite_count} suites passed after {time.monotonic() - started:.0f} seconds.")
     return 0
 
 

@@ -88,4 +88,4 @@ peers: $(if $(USES_CONDA),$(BUILD)/nomad/bin/nomad $(BUILD)/vault)
 
 test-tools: ## download all that `make test` needs
 test-tools: peers $(MOTO) $(addprefix $(BUILD)/,pebble prometheus nvidia)
-test-tools: $(if $(USES_CONDA),$(BUILD)/traefik) $(if $(CI),$(SERVICE_IMAGES)) $(if $(FILTER),,$(UI_TEST_TOOLS))
+test-tools: $(if $(USES_CONDA),$(BUILD)/traefik) $(if $(CI),$(SERVICE_IMAGES)) $(if $(FILTER)$(TEST_TARGETS),,$(UI_TEST_TOOLS))

@@ -23,7 +23,7 @@ EMULATOR :=
 STATIC := $(ARCH_BUILD)/static
 # pkg-config would put the system's folder before that one, so SwiftPM gets these files without it.
 PKG_CONFIG_NAMES := libcap libnl-3.0 libseccomp sqlite3 zlib
-.PHONY: static-libraries
+.PHONY: static-libraries release-inputs
 static-libraries: packages-build
 	@mkdir -p $(STATIC)
 	@ln -sf $(SYSROOT)/usr/lib/$(MACHINE)-linux-gnu/libseccomp.a $(STATIC)/
@@ -32,6 +32,14 @@ static-libraries: packages-build
 	@clang --target=$(MACHINE)-linux-gnu --sysroot=$(SYSROOT)/ -O2 -fno-math-errno -c debian/build/older_glibc.c -o $(STATIC)/older_glibc.o
 	@for name in $(PKG_CONFIG_NAMES); do sed 's/-L[^ ]* //g' $(SYSROOT)/usr/lib/$(MACHINE)-linux-gnu/pkgconfig/$$name.pc >$(STATIC)/$$name.pc; done
 PORTABLE_FLAGS := -Xlinker -L$(STATIC) -Xlinker $(STATIC)/older_glibc.o -Xlinker --export-dynamic-symbol=mallctl
+
+# Benchmarks are built with this command too, so that they share the compiled modules. It needs release-inputs.
+RELEASE_BUILD = PKG_CONFIG_PATH=$(STATIC) $(SWIFT_BUILD) $(RELEASE_FLAGS) $(PORTABLE_FLAGS) $(CROSS_FLAGS)
+
+# The header is for `serai version`. Rewriting it compiles the CLI and the agent again, so debug builds do not read it.
+COMMIT_HEADER := CShims/CCommit/commit.h
+release-inputs: build-inputs static-libraries
+	@line='#define SERAI_COMMIT "$(or $(COMMIT),unknown)"'; grep -sqxF "$$line" $(COMMIT_HEADER) || echo "$$line" >$(COMMIT_HEADER)
 
 # glibc 2.34 as RHEL 9 builds it, and Debian 11's libraries, none of which is newer than RHEL 9's or Ubuntu 22.04's.
 OLD_GLIBC := $(ARCH_BUILD)/glibc-2.34
@@ -52,10 +60,10 @@ OLD_HOST := $(if $(USES_CONDA),$(OLD_GLIBC) $(OLD_LIBRARIES))
 NEWER_HOST = $(if $(CROSS),,$(shell dpkg --compare-versions $$(getconf GNU_LIBC_VERSION | cut -d' ' -f2) gt 2.36 && echo yes))
 CHECK_FLOOR = EMULATOR=$(EMULATOR) debian/build/check-floor.sh $(1) $(OLD_HOST)
 
-release: build-inputs static-libraries $(OLD_HOST) ## the optimised programs in .build/dist, checked against glibc 2.34; ARCH=arm64 cross-builds into .build/dist/arm64
+release: release-inputs $(OLD_HOST) ## the optimised programs in .build/dist, checked against glibc 2.34; ARCH=arm64 cross-builds into .build/dist/arm64
 	@mkdir -p $(RELEASE_FOLDER)
 	for program in $(PROGRAM_NAMES); do \
-	  PKG_CONFIG_PATH=$(STATIC) $(RELEASE_BUILD) $(PORTABLE_FLAGS) $(CROSS_FLAGS) --product $$program && \
+	  $(RELEASE_BUILD) --product $$program && \
 	  $(STRIP_TO) $(SCRATCH)/release/$$program $(RELEASE_FOLDER)/$$program || exit 1; done
 	$(call CHECK_FLOOR,$(RELEASE_FOLDER)) $(if $(NEWER_HOST),|| echo "they run only on hosts as new as this one")
 

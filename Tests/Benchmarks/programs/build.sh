@@ -1,5 +1,5 @@
 #!/bin/sh
-# build.sh FOLDER: compiles the programs of `make bench-floors` with CC.
+# build.sh FOLDER: compiles the programs of `make bench NAME=floors` with CC.
 set -eu
 here=$(dirname "$0")
 mkdir -p "$1"

@@ -5,7 +5,7 @@ import Scheduler
 import State
 
 /// Evaluations of a new job on simulated nodes, through the same calls as the server: register in the state, schedule,
-/// apply the plan. What is timed is the scheduling. `make bench-scheduler` looks deeper.
+/// apply the plan. What is timed is the scheduling. `make bench NAME=scheduler` looks deeper.
 struct Evaluations {
   let place: Place
 

@@ -1,4 +1,4 @@
-// What `make bench` runs: every figure of the design that can be measured on one machine, beside what others take for the
+// What `make bench NAME=floors` runs: every figure of the design that can be measured on one machine, beside what others take for the
 // same and what the kernel cannot do without, in one run.
 //
 //   serai-bench RELEASE_FOLDER PROGRAMS_FOLDER [ROUNDS] [PART…]

@@ -1,5 +1,5 @@
 // Times the scheduler on simulated clusters, with the state and the log as the server uses them. Build it optimised:
-// `make bench-scheduler`. Arguments choose rows: a, a2, server, b, c, d, e, f, packing, arrays, dispatches,
+// `make bench NAME=scheduler`. Arguments choose rows: a, a2, server, b, c, d, e, f, packing, arrays, dispatches,
 // validation, growth (or growth=COUNT, to compare only that count with 100), and gpus=FOLDER, which names the folder of a trace.
 
 let chosen = Set(CommandLine.arguments.dropFirst())

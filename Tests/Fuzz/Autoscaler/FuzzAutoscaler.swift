@@ -1,4 +1,4 @@
-// The libFuzzer target of scaling policies. `make fuzz-autoscaler`. One text is read as a policy file of both syntaxes and as
+// The libFuzzer target of scaling policies. `make fuzz NAME=autoscaler`. One text is read as a policy file of both syntaxes and as
 // an answer of Prometheus, and what was read is decided on.
 
 import Codec

@@ -1,4 +1,4 @@
-// The libFuzzer target of what the GPU plugin parses: CDI specs and the driver's files in /proc. `make fuzz-cdi`.
+// The libFuzzer target of what the GPU plugin parses: CDI specs and the driver's files in /proc. `make fuzz NAME=cdi`.
 
 @testable import NVIDIA
 

@@ -1,4 +1,4 @@
-// The libFuzzer target of what networking reads from others: `make fuzz-cni`. Nothing here touches the host's network.
+// The libFuzzer target of what networking reads from others: `make fuzz NAME=cni`. Nothing here touches the host's network.
 
 import Codec
 import Net

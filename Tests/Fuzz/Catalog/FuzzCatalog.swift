@@ -1,4 +1,4 @@
-// The libFuzzer target of a server's stream of the catalog: `make fuzz-catalog`. The first byte is the size of the pieces in
+// The libFuzzer target of a server's stream of the catalog: `make fuzz NAME=catalog`. The first byte is the size of the pieces in
 // which the others arrive.
 
 import Model

@@ -1,4 +1,4 @@
-// The libFuzzer target of what auto-join reads: `make fuzz-cloud`. Nothing is sent and no program is run.
+// The libFuzzer target of what auto-join reads: `make fuzz NAME=cloud`. Nothing is sent and no program is run.
 
 import AWS
 import Cloud

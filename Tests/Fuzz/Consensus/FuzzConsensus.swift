@@ -1,4 +1,4 @@
-// The libFuzzer target of what servers say to each other: `make fuzz-consensus`. The input is read as the bytes of one message,
+// The libFuzzer target of what servers say to each other: `make fuzz NAME=consensus`. The input is read as the bytes of one message,
 // and then as a story: messages of any content, which go through the codec to a core, between ticks, proposals and what a disk
 // reports. A peer may lie in every number; the server must not trap.
 

@@ -1,4 +1,4 @@
-// The libFuzzer target of what is read from Consul: its answers, and addresses in services. `make fuzz-consul`.
+// The libFuzzer target of what is read from Consul: its answers, and addresses in services. `make fuzz NAME=consul`.
 
 import Codec
 

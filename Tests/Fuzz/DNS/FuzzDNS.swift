@@ -1,4 +1,4 @@
-// The libFuzzer target of DNS messages: `make fuzz-dns`. What can be read must be written so that it reads the same, and
+// The libFuzzer target of DNS messages: `make fuzz NAME=dns`. What can be read must be written so that it reads the same, and
 // must fit a datagram when it is cut.
 
 import DNS

@@ -1,5 +1,5 @@
 // The libFuzzer target of what is read from a task that fails: the beginning of its program, and its socket tables.
-// `make fuzz-diagnosis`.
+// `make fuzz NAME=diagnosis`.
 
 @testable import Drivers
 @testable import Services

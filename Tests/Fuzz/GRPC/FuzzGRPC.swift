@@ -1,4 +1,4 @@
-// The libFuzzer target of the gRPC module: `make fuzz-grpc`. A message that decodes must encode to a fixed point.
+// The libFuzzer target of the gRPC module: `make fuzz NAME=grpc`. A message that decodes must encode to a fixed point.
 
 @testable import GRPC
 

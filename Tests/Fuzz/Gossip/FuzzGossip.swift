@@ -1,4 +1,4 @@
-// The libFuzzer target of the gossip core: `make fuzz-gossip`. The first byte says what the rest is and whether the pool
+// The libFuzzer target of the gossip core: `make fuzz NAME=gossip`. The first byte says what the rest is and whether the pool
 // is encrypted (with a cipher that takes anything, so that what is inside of packets is reached).
 
 import Gossip

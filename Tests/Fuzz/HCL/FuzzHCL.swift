@@ -1,4 +1,4 @@
-// The libFuzzer target of the HCL module: `make fuzz-hcl`. The first byte says what the rest is read as.
+// The libFuzzer target of the HCL module: `make fuzz NAME=hcl`. The first byte says what the rest is read as.
 
 import HCL
 import RegularExpression

@@ -1,4 +1,4 @@
-// The libFuzzer target of container images: `make fuzz-images`, as root. The first byte says what the rest is.
+// The libFuzzer target of container images: `make fuzz NAME=images`, as root. The first byte says what the rest is.
 
 import Artifact
 import Async

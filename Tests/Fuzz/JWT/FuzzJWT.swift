@@ -1,4 +1,4 @@
-// The libFuzzer target of tokens, their claims and key sets. `make fuzz-jwt`.
+// The libFuzzer target of tokens, their claims and key sets. `make fuzz NAME=jwt`.
 
 import BaseEncoding
 import Codec

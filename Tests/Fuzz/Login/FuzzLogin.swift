@@ -1,4 +1,4 @@
-// The libFuzzer target of logins. `make fuzz-login`. One JSON text is read as every kind of document, and as the claims that the
+// The libFuzzer target of logins. `make fuzz NAME=login`. One JSON text is read as every kind of document, and as the claims that the
 // method and the rule in it are applied to.
 
 import Codec

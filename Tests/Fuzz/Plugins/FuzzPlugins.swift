@@ -1,4 +1,4 @@
-// The libFuzzer target of what external plugins send: handshakes, schemas, fingerprints and statistics. `make fuzz-plugins`.
+// The libFuzzer target of what external plugins send: handshakes, schemas, fingerprints and statistics. `make fuzz NAME=plugins`.
 
 import Codec
 import GRPC

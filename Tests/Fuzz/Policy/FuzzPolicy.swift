@@ -1,4 +1,4 @@
-// The libFuzzer target of ACL policies: their parser, and the decisions of what it accepts. `make fuzz-policy`.
+// The libFuzzer target of ACL policies: their parser, and the decisions of what it accepts. `make fuzz NAME=policy`.
 
 internal import ACL
 internal import Model

@@ -1,4 +1,5 @@
-// The libFuzzer target of what callers send to an exposed path, and of SPIFFE ids: `make fuzz-proxy`. A filter's verdict must not
+// The libFuzzer target of what callers send to an exposed path, and of SPIFFE ids:
+// `make fuzz NAME=proxy`. A filter's verdict must not
 // depend on how the bytes are cut, and what it has let through must pass again.
 
 import ProxyConfig

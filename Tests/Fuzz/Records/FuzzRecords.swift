@@ -1,4 +1,4 @@
-// The libFuzzer target of the encodings: `make fuzz-records`. The first byte says whether the others are read as the binary
+// The libFuzzer target of the encodings: `make fuzz NAME=records`. The first byte says whether the others are read as the binary
 // format or as JSON. The model is not in it: with its hundreds of records the target took a quarter of an hour to build.
 
 import Codec

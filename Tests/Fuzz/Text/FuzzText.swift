@@ -1,4 +1,4 @@
-// The libFuzzer target of the small parsers: cron expressions, time zones, filters, URLs and addresses. `make fuzz-text`.
+// The libFuzzer target of the small parsers: cron expressions, time zones, filters, URLs and addresses. `make fuzz NAME=text`.
 // The first byte says what the rest is read as.
 
 import Codec

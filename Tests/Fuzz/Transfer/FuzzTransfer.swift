@@ -1,4 +1,5 @@
-// The libFuzzer target of the stream that copies disks and volumes: `make fuzz-transfer`. The first byte says which end reads the
+// The libFuzzer target of the stream that copies disks and volumes:
+// `make fuzz NAME=transfer`. The first byte says which end reads the
 // others, and whether the tree is a disk or a volume.
 
 import Codec

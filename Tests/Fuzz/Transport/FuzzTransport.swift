@@ -1,4 +1,4 @@
-// The libFuzzer target of a connection's protocol: `make fuzz-transport`. The first byte says which side this is, whether the
+// The libFuzzer target of a connection's protocol: `make fuzz NAME=transport`. The first byte says which side this is, whether the
 // peer's preface was in order, and in what pieces the other bytes arrive. Whatever the peer asks for is answered.
 
 @testable import Transport

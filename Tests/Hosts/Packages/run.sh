@@ -1,7 +1,7 @@
 #!/bin/bash
 # run.sh PACKAGES GLIBC ROOT: installs what `make dist` wrote to PACKAGES, and this commit by `make install` from a clone. Each
 # goes into a copy of ROOT (old-host.sh) and runs the example job there. The clone builds its programs, unless PROGRAMS names some.
-# The other architecture's packages must all hold the same files; `make test-hosts` runs its .deb.
+# The other architecture's packages must all hold the same files; `make test-long NAME=hosts` runs its .deb.
 set -euo pipefail
 here=$(dirname "$(realpath "$0")")
 packages=$(realpath "$1") old_host=$3

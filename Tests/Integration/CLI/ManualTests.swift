@@ -8,7 +8,13 @@ import Testing
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct ManualTests {
   private let manual: Manual
 
-  init() throws { manual = try Manual() }
+  init() throws {
+    manual = try Manual(pages: [
+      "README.md", "docs/start/first-job.md", "docs/operate/cluster.md", "docs/operate/security.md",
+      "docs/operate/upgrading.md", "docs/develop/contributing.md", "docs/tutorials/failover.md",
+      "docs/reference/cluster.md", "docs/reference/testing.md",
+    ])
+  }
 
   /// Sections whose commands after a prompt are run only below, and not by `TutorialTests`.
   private static let sectionsWithCommands: Set = ["Start three servers"]

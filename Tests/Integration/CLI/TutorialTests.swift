@@ -18,7 +18,7 @@ struct TutorialTests {
     "docs/jobs/apply.md",
   ]
 
-  /// More pages, which only `make test-tutorials` follows, with the agent's settings that each asks for.
+  /// More pages, which only `make test-long NAME=tutorials` follows, with the agent's settings that each asks for.
   private static let guides: [String: String] = [
     "docs/integrate/api.md": "",
     "docs/integrate/identity.md": "",
@@ -49,7 +49,7 @@ struct TutorialTests {
   static let allPages: [String] = pages + Array(guides.keys) + SpecialPage.allCases.map(\.rawValue)
 
   private static let isLong: Bool = getenv("SERAI_TUTORIALS_LONG") != nil
-  private static let onlyWhenLong: Comment = "slow: `make test-tutorials` runs it"
+  private static let onlyWhenLong: Comment = "slow: `make test-long NAME=tutorials` runs it"
 
   /// Commands that only read. The test types faster than a reader, so it repeats them until the cluster has caught up.
   private static let queries: [String] = [

@@ -5,7 +5,7 @@ import Linux
 import Testing
 
 /// Servers as real processes, each with a network namespace of its own, on a network and under an operator that do them
-/// every kind of harm. `make chaos` asks for a longer run.
+/// every kind of harm. `make test-long NAME=chaos` asks for a longer run.
 @Suite(.timeLimit(.minutes(60)), .enabled(if: isRoot, "makes network namespaces: needs root"))
 struct ChaosTests {
   private static let seconds = getenv("SERAI_CHAOS_SECONDS").flatMap { Int64(String(cString: $0)) } ?? 12

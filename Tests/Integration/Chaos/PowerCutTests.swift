@@ -6,7 +6,8 @@ import SeededRandom
 import TestKit
 import Testing
 
-/// After a power cut, what an agent wrote is whole or is made again. `make chaos` cuts more often, and after every hook.
+/// After a power cut, what an agent wrote is whole or is made again.
+/// `make test-long NAME=chaos` cuts more often, and after every hook.
 @Suite(.timeLimit(.minutes(60)), .enabled(if: isRoot, needsRoot)) struct PowerCutTests {
   private static let seconds = getenv("SERAI_CHAOS_SECONDS").flatMap { Int64(String(cString: $0)) } ?? 0
   private static let volumes = "plugin \"docker\" {\n config {\n volumes { enabled = true }\n}\n}"

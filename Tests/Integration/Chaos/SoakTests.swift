@@ -2,7 +2,7 @@ import Glibc
 import Linux
 import Testing
 
-/// Servers with their default timing on a machine whose processors are all busy. `make soak` asks for ten minutes.
+/// Servers with their default timing on a machine whose processors are all busy. `make test-long NAME=soak` asks for ten minutes.
 @Suite(.timeLimit(.minutes(120))) struct SoakTests {
   static let asked = getenv("SERAI_SOAK_SECONDS").flatMap { Int64(String(cString: $0)) }
 
@@ -22,7 +22,7 @@ import Testing
       print(
         "soak: \(seconds) s, \(elections) elections, \(clients.acknowledged) acknowledged writes; longest time without one "
           + "\(clients.longestGap / 1_000_000) ms")
-      // A virtual machine that its host holds up has one that is not the servers' fault; `make soak` is for a quiet host.
+      // A virtual machine that its host holds up has one that is not the servers' fault; `make test-long NAME=soak` is for a quiet host.
       try #require(elections <= (Self.asked == nil ? 1 : 0), "\(group.logs)")
     }
   }

@@ -2,7 +2,7 @@ import Linux
 import TestKit
 import Testing
 
-/// One round of `make tour`.
+/// One round of `make test-long NAME=tour`.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(20))) struct TourTests {
   /// Its scenario has many features. `serai-sim scenario` prints it.
   private static let seed: String = "419"

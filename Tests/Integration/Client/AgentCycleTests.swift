@@ -7,7 +7,7 @@ import Testing
 /// Many tasks that start and end under an agent, with the agent and its supervisor killed at moments that nobody chose:
 /// afterwards the host is as before.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(60))) struct AgentCycleTests {
-  /// Tasks in a test run; SERAI_LEAK_CYCLES asks for more (`make leak`: 5,000).
+  /// Tasks in a test run; SERAI_LEAK_CYCLES asks for more (`make test-long NAME=leak`: 5,000).
   private static let tasks = getenv("SERAI_LEAK_CYCLES").flatMap { Int(String(cString: $0)) } ?? 60
   private static let perRound = 20
 

@@ -4,7 +4,7 @@ import HTTP
 import Linux
 import Testing
 
-/// The plugins of Tests/Support/Plugins, which speak Nomad's protocol. `make test-plugins` runs them on Nomad too.
+/// The plugins of Tests/Support/Plugins, which speak Nomad's protocol. `make test-long NAME=plugins` runs them on Nomad too.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(10))) struct ExternalPluginTests {
   private func agent(_ scratch: Scratch, driver: String = "") async throws -> Agent {
     let made = try await scratch.run("\(Programs.packageFolder)/Tests/Support/Plugins/install.sh", [scratch.folder])

@@ -4,7 +4,8 @@ import HTTP
 import Linux
 import Testing
 
-/// A client whose packets to and from the servers take 150 ms each way, and of which 1 % are lost. `make test-far` runs longer.
+/// A client whose packets to and from the servers take 150 ms each way, and of which 1 % are lost.
+/// `make test-long NAME=far` runs longer.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(60))) struct FarClientTests {
   private static let seconds = getenv("SERAI_FAR_SECONDS").flatMap { Int64(String(cString: $0)) } ?? 6
 

@@ -7,7 +7,7 @@ import Testing
 
 /// How long nobody can write after a leader was killed.
 @Suite(.timeLimit(.minutes(30)), .serialized) struct FailoverTests {
-  /// `make failover` asks for more rounds.
+  /// `make test-long NAME=failover` asks for more rounds.
   static let rounds = getenv("SERAI_FAILOVER_ROUNDS").flatMap { Int(String(cString: $0)) } ?? 3
 
   @Test(arguments: [3, 5]) func anotherServerLeadsSoonAfterALeaderIsKilled(servers: Int) async throws {
@@ -48,7 +48,7 @@ import Testing
 
   /// The same done to etcd with its defaults, in the same run.
   @Test(
-    .enabled(if: getenv("SERAI_FAILOVER_ROUNDS") != nil, "measures only etcd: make failover"),
+    .enabled(if: getenv("SERAI_FAILOVER_ROUNDS") != nil, "measures only etcd: make test-long NAME=failover"),
     .enabled(if: Files.exists(etcd), "compares with etcd: `make peers` unpacks it"))
   func anotherImplementation() async throws {
     try await Scratch.with { scratch in

@@ -4,7 +4,7 @@ import HTTP
 import Linux
 import Testing
 
-/// Two regions from end to end: with one server each here, and with three each in `make test-regions`.
+/// Two regions from end to end: with one server each here, and with three each in `make test-long NAME=regions`.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(30))) struct FederationTests {
   @Test func twoRegionsOfOneServer() async throws {
     try await Scratch.with { scratch in
@@ -18,7 +18,7 @@ import Testing
     }
   }
 
-  @Test(.enabled(if: getenv("SERAI_REGIONS") != nil, "takes a minute: `make test-regions`"))
+  @Test(.enabled(if: getenv("SERAI_REGIONS") != nil, "takes a minute: `make test-long NAME=regions`"))
   func twoRegionsOfThreeServers() async throws {
     try await Scratch.with { scratch in
       let regions = try await TwoRegions(scratch, servers: 3)

@@ -3,7 +3,7 @@ import Glibc
 import Linux
 import Testing
 
-/// What systemd asks of an agent, without systemd. `make test-install` has the real one.
+/// What systemd asks of an agent, without systemd. `make test-long NAME=install` has the real one.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(10))) struct ServiceManagerTests {
   private static let listener = """
     import socket, sys

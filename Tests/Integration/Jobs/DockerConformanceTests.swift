@@ -1,6 +1,6 @@
 import Testing
 
-/// What `make test-docker` compares with Nomad and dockerd, against their recorded answers.
+/// What `make test-long NAME=docker` compares with Nomad and dockerd, against their recorded answers.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(15))) struct DockerConformanceTests {
   @Test func containersSeeWhatTheySeeUnderDockerExceptForTheListedDifferences() async throws {
     try await Scratch.with { scratch in

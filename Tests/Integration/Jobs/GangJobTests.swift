@@ -23,7 +23,8 @@ import Testing
     }
   }
 
-  @Test(.enabled(if: getenv("SERAI_PYTORCH") != nil, "make test-pytorch runs it"), .serialized, arguments: [0, 1])
+  @Test(
+    .enabled(if: getenv("SERAI_PYTORCH") != nil, "make test-long NAME=pytorch runs it"), .serialized, arguments: [0, 1])
   func pyTorchRunsOnTwoNodes(gpus: Int) async throws {
     try await Scratch.with { scratch in
       let network = try await TunnelNetwork(scratch, 3)
@@ -103,7 +104,7 @@ import Testing
     return ["task", "run"] + resources + flags + ["--"] + launcher
   }
 
-  @Test(.enabled(if: getenv("SERAI_PYTORCH") != nil, "make test-pytorch runs it"))
+  @Test(.enabled(if: getenv("SERAI_PYTORCH") != nil, "make test-long NAME=pytorch runs it"))
   func daskEndsWithItsLauncher() async throws {
     try await Scratch.with { scratch in
       let user: Operator = .init(agent: try await Agent.development(scratch))

@@ -1,6 +1,6 @@
 import Testing
 
-/// The jobs and API answers that `make test-nomad` compares with a real Nomad, on Serai alone.
+/// The jobs and API answers that `make test-long NAME=nomad` compares with a real Nomad, on Serai alone.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct NomadConformanceTests {
   @Test func everyJobCompletesAndTheAPIAnswersAsNomadDoes() async throws {
     try await Scratch.with { scratch in

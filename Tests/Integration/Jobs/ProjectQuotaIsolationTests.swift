@@ -3,9 +3,9 @@ import Glibc
 import Linux
 import Testing
 
-/// A node whose data directory is on XFS with project quotas. `make test-v2` selects the suite by its name.
+/// A node whose data directory is on XFS with project quotas. `make test-long NAME=v2` selects the suite by its name.
 @Suite(
-  .enabled(if: getenv("SERAI_PROJECT_QUOTAS") != nil, "needs a kernel with project quotas: make test-v2"),
+  .enabled(if: getenv("SERAI_PROJECT_QUOTAS") != nil, "needs a kernel with project quotas: make test-long NAME=v2"),
   .timeLimit(.minutes(20)))
 struct ProjectQuotaIsolationTests {
   private static let logs = "logs {\nmax_files = 1\nmax_file_size = 4\n}\n"

@@ -7,7 +7,7 @@ import Testing
 /// A strict namespace, on a node that allows everything.
 @Suite(.enabled(if: NetworkHost.isAvailable, NetworkHost.requirement), .timeLimit(.minutes(20)))
 struct StrictIsolationTests {
-  /// `make test-docker` unpacks it.
+  /// `make test-long NAME=docker` unpacks it.
   private static let docker = Programs.packageFolder + "/.build/docker"
 
   private func start(_ host: NetworkHost, client: String = "") async throws -> Agent {

@@ -14,7 +14,7 @@ import Transport
 @testable import Server
 
 /// Callers hang up at random moments on every route and every RPC method, while jobs, variables, files and the log change.
-/// Half of the routes' callers ask a client, which forwards to the server. `make hang-ups` makes it longer.
+/// Half of the routes' callers ask a client, which forwards to the server. `make test-long NAME=hang-ups` makes it longer.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct HangUpTests {
   typealias HangUp = @Sendable (_ delay: Duration, _ variant: Int) async throws -> Void
 

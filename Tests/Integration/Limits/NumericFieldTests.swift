@@ -4,7 +4,7 @@ import HTTP
 import Testing
 
 /// A seeded property test: whatever numbers a request holds, in whatever combination, the agent answers and lives on.
-/// `make test-numbers` sets `SERAI_NUMERIC_ROUNDS`, which makes it longer.
+/// `make test-long NAME=numbers` sets `SERAI_NUMERIC_ROUNDS`, which makes it longer.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct NumericFieldTests {
   static let extremes: [Int64] = [
     .min, .min + 1, -(1 << 31) - 1, -2, -1, 0, 1, 2, 255, 256, 32_767, 65_535, 65_536, 1 << 31 - 1, 1 << 31, 1 << 32,

@@ -7,7 +7,7 @@ import Testing
 @Suite(.enabled(if: NetworkHost.isAvailable, NetworkHost.requirement), .timeLimit(.minutes(15)))
 struct BuiltInMeshTests {
   private static let isLong = getenv("SERAI_MESH_LONG") != nil
-  private static let long: Comment = "part of `make test-mesh`"
+  private static let long: Comment = "part of `make test-long NAME=mesh`"
   private static let api = "http://127.0.0.1:9001/"
 
   private func waitForAnswer(_ text: String?, at url: String = api, _ host: NetworkHost, _ agent: Agent) async throws {

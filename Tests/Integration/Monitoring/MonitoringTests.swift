@@ -3,7 +3,7 @@ import HTTP
 import Linux
 import Testing
 
-/// Metrics of running agents. `make test-metrics-nomad` compares all names, types and labels with Nomad's.
+/// Metrics of running agents. `make test-long NAME=metrics-nomad` compares all names, types and labels with Nomad's.
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(20))) struct MonitoringTests {
   private static func failing(_ name: String, script: String, restarts: Int) -> String {
     let group = """

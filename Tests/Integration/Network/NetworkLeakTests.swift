@@ -6,7 +6,7 @@ import Testing
 /// Bridge allocations while the agent is killed at random, the firewall is flushed and the host reboots.
 @Suite(.enabled(if: NetworkHost.isAvailable, NetworkHost.requirement), .timeLimit(.minutes(40)))
 struct NetworkLeakTests {
-  /// `make network-leaks` runs 300.
+  /// `make test-long NAME=network-leaks` runs 300.
   private let count: Int = getenv("SERAI_NETWORK_ALLOCATIONS").flatMap { Int(String(cString: $0)) } ?? 8
 
   /// Each allocation answers with its id.

@@ -4,7 +4,7 @@ import Linux
 /// `TestImage.busybox` as an archive, for the container drivers' tests. It also has setpriv, the link /var/run, and a
 /// volume /data with the file `seed`.
 struct BusyboxImage {
-  /// `make test-gvisor` runs the jobs under gVisor, which needs memory of its own.
+  /// `make test-long NAME=gvisor` runs the jobs under gVisor, which needs memory of its own.
   private static let usesGVisor: Bool = getenv("SERAI_GVISOR") != nil
 
   let archive: String

@@ -96,13 +96,7 @@ struct Manual {
 
   var sections: [Section] = []
 
-  init(
-    pages: [String] = [
-      "README.md", "docs/start/first-job.md", "docs/operate/cluster.md", "docs/operate/security.md",
-      "docs/operate/upgrading.md", "docs/develop/contributing.md", "docs/tutorials/failover.md",
-      "docs/reference/cluster.md", "docs/reference/testing.md",
-    ]
-  ) throws {
+  init(pages: [String]) throws {
     for page in pages {
       read(try Files.readText("\(Programs.packageFolder)/\(page)"))
     }

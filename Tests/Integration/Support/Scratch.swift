@@ -146,7 +146,7 @@ final class Scratch: Sendable {
       // On a cloud machine, no agent of a test asks the real metadata service.
       "SERAI_DMI_DIR": "/nonexistent",
     ]
-    // For `make test-old-libraries`.
+    // For `make test-long NAME=old-libraries`.
     all["LD_LIBRARY_PATH"] = getenv("LD_LIBRARY_PATH").map { String(cString: $0) }
     all.merge(more) { _, new in new }
     return all.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }

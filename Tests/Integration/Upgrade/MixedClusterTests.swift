@@ -6,7 +6,7 @@ import Testing
 /// Agents of the previous release together with this version's.
 @Suite(
   .enabled(if: isRoot, needsRoot),
-  .enabled(if: releasedPrograms != nil, "part of `make test-upgrade`"),
+  .enabled(if: releasedPrograms != nil, "part of `make test-long NAME=upgrade`"),
   .timeLimit(.minutes(30)))
 struct MixedClusterTests {
   /// Upgrades one server after the other. At each step, both versions lead once and every server takes writes.

@@ -5,7 +5,7 @@ import Testing
 
 /// Upgrades of a cluster of the previous release that has most features in use.
 @Suite(
-  .enabled(if: releasedPrograms != nil, "part of `make test-upgrade`"),
+  .enabled(if: releasedPrograms != nil, "part of `make test-long NAME=upgrade`"),
   .enabled(if: NetworkHost.isAvailable, NetworkHost.requirement), .enabled(if: hasLoopDevices, needsLoopDevices),
   .enabled(if: RealVault.isAvailable, "needs Vault from conda-forge: make peers"), .timeLimit(.minutes(40)))
 struct RollingUpgradeTests {

@@ -4,7 +4,7 @@ import Testing
 
 /// What the previous release has begun, this version finishes.
 @Suite(
-  .enabled(if: isRoot, needsRoot), .enabled(if: releasedPrograms != nil, "part of `make test-upgrade`"),
+  .enabled(if: isRoot, needsRoot), .enabled(if: releasedPrograms != nil, "part of `make test-long NAME=upgrade`"),
   .timeLimit(.minutes(30)))
 struct UnfinishedWorkUpgradeTests {
   /// Each start appends the download to a file on its sticky disk.

@@ -3,7 +3,7 @@ import Linux
 import Testing
 
 /// A single-writer volume moves between two nodes, and each time a process is killed when the plugin has done one step's
-/// work and not yet answered. `make csi-crashes` tries every process at every step.
+/// work and not yet answered. `make test-long NAME=csi-crashes` tries every process at every step.
 @Suite(.enabled(if: hasLoopDevices, needsLoopDevices), .timeLimit(.minutes(40))) struct CSICrashTests {
   private enum Victim: CaseIterable { case client, server, plugin }
 

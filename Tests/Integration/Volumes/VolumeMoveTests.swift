@@ -4,7 +4,8 @@ import Linux
 import TestKit
 import Testing
 
-/// `volume move`, and drains that move volumes. `make volume-moves` has every fault in every phase, and a database of 2 GB.
+/// `volume move`, and drains that move volumes.
+/// `make test-long NAME=volume-moves` has every fault in every phase, and a database of 2 GB.
 @Suite(.enabled(if: hasLoopDevices, needsLoopDevices), .timeLimit(.minutes(40))) struct VolumeMoveTests {
   private enum Fault: CaseIterable { case killServer, killSource, killTarget, cutSource, cutTarget }
 
@@ -82,7 +83,9 @@ import Testing
     print(f"tar through a socket: {(copied - start) * 1000:.0f} ms, with sync {(time.monotonic() - start) * 1000:.0f} ms")
     """
 
-  @Test(.enabled(if: isLong && hasPostgreSQL, "make volume-moves runs it")) func aLargeDatabaseMoves() async throws {
+  @Test(.enabled(if: isLong && hasPostgreSQL, "make test-long NAME=volume-moves runs it")) func aLargeDatabaseMoves()
+    async throws
+  {
     try await Scratch.with { scratch in
       let cluster = try await MovingCluster(scratch)
       let database = try await LoadedDatabase(in: cluster, scale: Self.largeScale)
@@ -104,7 +107,7 @@ import Testing
   }
 
   /// The reader takes 4 MiB at most ten times a second, so the download lasts about a minute.
-  @Test(.enabled(if: isLong && hasPostgreSQL, "make volume-moves runs it"))
+  @Test(.enabled(if: isLong && hasPostgreSQL, "make test-long NAME=volume-moves runs it"))
   func aLargeDatabaseIsExported() async throws {
     try await Scratch.with { scratch in
       let cluster = try await MovingCluster(scratch)

@@ -5,7 +5,7 @@ import Supervisor
 import TestKit
 import Testing
 
-/// Tasks whose root is a stack of image layers. The layers are made by hand, so these tests also run in `make test-v2`.
+/// Tasks whose root is a stack of image layers. The layers are made by hand, so these tests also run in `make test-long NAME=v2`.
 @Suite(.enabled(if: isRoot, needsRoot)) struct ImageRootTests {
   private struct Layers {
     let fixture: Fixture

@@ -6,7 +6,7 @@ import TestKit
 import Testing
 
 /// libibverbs in a task, on the software adapter of the guest.
-@Suite(.enabled(if: getenv("SERAI_SOFT_ROCE") != nil, "make test-v2 runs it")) struct LockedMemoryTests {
+@Suite(.enabled(if: getenv("SERAI_SOFT_ROCE") != nil, "make test-long NAME=v2 runs it")) struct LockedMemoryTests {
   /// Prints the adapter that sysfs lists, the limit in MiB, and whether it can register 32 MiB and 160 MiB.
   private static let program: String = """
     import mmap, resource

@@ -1,6 +1,6 @@
 internal import Glibc
 
-/// How many of its generated cases a test runs: a sample in `make test`, and all of them in `make test-seeds`.
+/// How many of its generated cases a test runs: a sample in `make test`, and all of them in `make test-long NAME=seeds`.
 public enum Sample {
   /// Whether all cases run.
   public static let isFull: Bool = getenv("SERAI_ALL_SEEDS") != nil

@@ -9,7 +9,7 @@ public enum Oracle {
   /// Why a test is skipped without `folder`.
   public static let reason: String = "SERAI_ORACLES does not name a folder with the oracles"
 
-  /// How many generated cases to compare: all of `count` in `make test-oracles`, otherwise a quarter.
+  /// How many generated cases to compare: all of `count` in `make test-long NAME=oracles`, otherwise a quarter.
   public static func cases(_ count: Int) -> Int { getenv("SERAI_ORACLE_ALL_CASES") == nil ? count / 4 : count }
 
   /// A file that cannot be read or a command that failed.

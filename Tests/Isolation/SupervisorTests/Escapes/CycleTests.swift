@@ -8,7 +8,7 @@ import Testing
 
 /// Many starts and stops, with the supervisor killed at moments that nobody chose: nothing may be left.
 @Suite(.enabled(if: isRoot, needsRoot)) struct CycleTests {
-  /// Cycles in a test run; SERAI_LEAK_CYCLES asks for more (`make leak`: 5,000).
+  /// Cycles in a test run; SERAI_LEAK_CYCLES asks for more (`make test-long NAME=leak`: 5,000).
   static let cycles = getenv("SERAI_LEAK_CYCLES").flatMap { Int(String(cString: $0)) } ?? 300
 
   /// What a host has that a task could leave behind.

@@ -8,7 +8,7 @@ import Testing
 
 /// Links that are swapped while a sandbox is built: by a neighbour that shares the task's directory, as fast as it can.
 @Suite(.enabled(if: isRoot, needsRoot)) struct RaceTests {
-  /// Rounds in a test run; SERAI_RACE_ROUNDS asks for more (`make race`: 10,000).
+  /// Rounds in a test run; SERAI_RACE_ROUNDS asks for more (`make test-long NAME=race`: 10,000).
   static let rounds = getenv("SERAI_RACE_ROUNDS").flatMap { Int(String(cString: $0)) } ?? 300
 
   /// Each round starts a task. Either it is refused, or what it has at each place is the right thing: never the host's.

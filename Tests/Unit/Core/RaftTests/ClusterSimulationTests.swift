@@ -2,7 +2,7 @@ import Simulation
 import TestKit
 import Testing
 
-/// Whole clusters: real servers with scheduler and duties, worker nodes, operators. `make sim` runs many more seeds.
+/// Whole clusters: real servers with scheduler and duties, worker nodes, operators. `make test-long NAME=sim` runs many more seeds.
 @Suite struct ClusterSimulationTests {
   @Test func aFewClustersComeToRestAndFaultsOfWorkersHappen() {
     var coverage = Coverage()

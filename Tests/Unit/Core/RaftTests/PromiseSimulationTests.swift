@@ -3,7 +3,7 @@ import Simulation
 import TestKit
 import Testing
 
-/// All features together, checked against the promises. `make sim` runs many more seeds.
+/// All features together, checked against the promises. `make test-long NAME=sim` runs many more seeds.
 @Suite struct PromiseSimulationTests {
   @Test func onlyKnownFailuresOccur() {
     var pairs = FeaturePairs()

@@ -2,7 +2,7 @@ import Simulation
 import TestKit
 import Testing
 
-/// Clusters with standbys and a changing configuration. `make sim` runs many more seeds.
+/// Clusters with standbys and a changing configuration. `make test-long NAME=sim` runs many more seeds.
 @Suite struct RolloutSimulationTests {
   @Test func rolloutsKeepToMaxParallelAndComeToAnEnd() {
     var coverage = Coverage()

@@ -2,7 +2,7 @@ import Simulation
 import TestKit
 import Testing
 
-/// The simulator itself: `make sim` runs many more seeds.
+/// The simulator itself: `make test-long NAME=sim` runs many more seeds.
 @Suite struct SimulationTests {
   @Test func manySeedsFindNothingAndEveryFaultHappens() {
     var coverage = Coverage()

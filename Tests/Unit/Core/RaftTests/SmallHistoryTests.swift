@@ -2,7 +2,7 @@ import Promises
 import Simulation
 import Testing
 
-/// Every short history of one job. `make sim-search` goes deeper.
+/// Every short history of one job. `make test-long NAME=sim-search` goes deeper.
 @Suite struct SmallHistoryTests {
   @Test(arguments: SmallSetup.Policy.allCases, [(nodes: 1, depth: 3), (nodes: 2, depth: 3), (nodes: 3, depth: 2)])
   func onlyKnownFailuresOccur(policy: SmallSetup.Policy, size: (nodes: Int, depth: Int)) throws {

@@ -1,7 +1,7 @@
 import Simulation
 import Testing
 
-/// Whole clusters whose jobs claim CSI volumes. In `make sim` every eighth cluster is one.
+/// Whole clusters whose jobs claim CSI volumes. In `make test-long NAME=sim` every eighth cluster is one.
 @Suite struct VolumeSimulationTests {
   private func plan(_ seed: UInt64) -> Plan {
     var plan = Plan(cluster: seed)

@@ -5,7 +5,8 @@ import Testing
 @testable import Agent
 @testable import CommandLine
 
-/// Scripts that were written against a release keep working: its commands, flags, routes and `make` targets are all still there.
+/// Scripts that were written against a release keep working: its commands, flags, routes and the `make` targets for users are
+/// all still there. Developers' targets may change.
 @Suite struct ReleasedInterfaceTests {
   @Test func nothingOfTheLastReleaseHasGone() throws {
     let list: String = try Pages.text("Tests/Support/Released/interface.txt")

@@ -6,8 +6,10 @@ import Testing
 
 @testable import Workload
 
-/// Disks that project quotas hold to their limits. All writes here are root's. `make test-v2` selects the suite by its name.
-@Suite(.enabled(if: getenv("SERAI_PROJECT_QUOTAS") != nil, "needs a kernel with project quotas: make test-v2"))
+/// Disks that project quotas hold to their limits. All writes here are root's.
+/// `make test-long NAME=v2` selects the suite by its name.
+@Suite(
+  .enabled(if: getenv("SERAI_PROJECT_QUOTAS") != nil, "needs a kernel with project quotas: make test-long NAME=v2"))
 struct ProjectDiskIsolationTests {
   private static let small = DiskGeometry(limitBytes: 10 << 20, allowanceBytes: 2 << 20)
 
