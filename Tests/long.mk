@@ -52,6 +52,7 @@ define long.sim-mutants.run
 $(MUTANTS) copy $(BUILD)
 SERAI_TARGETS=serai-sim $(SWIFT_BUILD) $(RELEASE_FLAGS) --product serai-sim --package-path $(BUILD)/mutants
 $(MUTANTS) verify $(BUILD)/mutants/.build/release/serai-sim
+$(BUILD)/mutants/.build/release/serai-sim --bugs --seeds 1..20000
 endef
 
 TOUR_SECONDS ?= 120

@@ -46,8 +46,8 @@ SPLIT_TARGETS := IntegrationTests SupervisorTests
 COMPUTING_SUITES := $(addprefix SimulatorTests.,StoredScenarioTests SmallHistoryTests PromiseSimulationTests ClusterSimulationTests) \
   GossipTests.DetectionTests ReplicaTests.HistoryTests SimulatorTests.SimulationTests \
   SchedulerTests.PreemptionSearchTests SchedulerTests.HistoryPropertyTests StateTests.PropertyTests SchedulerTests.PropertyTests \
-  SimulatorTests.VolumeSimulationTests SimulatorTests.RolloutSimulationTests AutoscalerTests.AutoscalerSimulationTests \
-  SimulatorTests.HistoryTests
+  SimulatorTests.VolumeSimulationTests SimulatorTests.RolloutSimulationTests SimulatorTests.AutoscalerSimulationTests \
+  RaftTests.HistoryTests
 # These measure the host, use it up or need its mounts to stay as they are, so no other agent or task runs beside them.
 EXCLUSIVE_SUITES := SupervisorTests.HogTests IntegrationTests.NeighbourTests SupervisorTests.CycleTests \
   IntegrationTests.AgentCycleTests SupervisorTests.SpareTests
@@ -59,8 +59,8 @@ SLOW_SUITES := $(addprefix IntegrationTests.,TourTests \
 
 # `make test` leaves these to `make test-long NAME=slow`: they take long, and search at random or test code that seldom changes.
 DEFERRED_SUITES := HCLTests.LinearTimeTests GossipTests.DetectionTests ReplicaTests.HistoryTests \
-  $(addprefix SimulatorTests.,ClusterSimulationTests SimulationTests HistoryTests) SchedulerTests.PreemptionSearchTests \
-  AutoscalerTests.AutoscalerSimulationTests \
+  $(addprefix SimulatorTests.,ClusterSimulationTests SimulationTests AutoscalerSimulationTests) \
+  RaftTests.HistoryTests SchedulerTests.PreemptionSearchTests \
   $(addprefix SupervisorTests.,HogTests CycleTests RaceTests) \
   $(addprefix IntegrationTests.,TourTests ChaosTests BatchChaosTests PowerCutTests DiskFaultTests ClockFaultTests SoakTests \
   FailoverTests EnduranceTests AgentCycleTests HookCrashTests CSICrashTests NetworkLeakTests NumericFieldTests OutageTests \
