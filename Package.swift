@@ -332,8 +332,8 @@ let modules: [Target] = [
   module(
     "Interface/CommandLine",
     [
-      "ACL", "Artifact", "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "Explain", "FilterExpression", "HCL",
-      "HTTP", "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
+      "ACL", "Artifact", "Async", "CCommit", "Codec", "ConsulAPI", "Cron", "FilterExpression", "HCL", "HTTP", "Images",
+      "Jobspec", "Linux", "Log", "Model", "Net", "TLS", "TemplateEngine", "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),
@@ -353,7 +353,7 @@ let orderedByUse: [LinkerSetting] = [
 ]
 
 let executables: [Target] = [
-  program("serai", ["Agent", "CJemalloc", "CommandLine"], linker: orderedByUse),
+  program("serai", ["Agent", "CJemalloc", "Codec", "CommandLine", "Drivers", "Model", "Server"], linker: orderedByUse),
   program("serai-device-nvidia", ["NVIDIA"]),
   program("serai-proxy", ["Proxy"]),
   program("serai-supervisor", ["Supervisor"], linker: staticInRelease),
@@ -426,14 +426,14 @@ let testTargets: [Target] = [
   tests(
     "Languages/TemplateEngineTests", ["Codec", "TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles"]),
 
-  tests("Core/RaftTests", ["Linux", "Promises", "Raft", "Simulation", "TestKit"]),
+  tests("Core/RaftTests", ["Linux", "Raft", "TestKit"]),
   tests(
     "Core/ReplicaTests",
     ["Codec", "Explain", "Model", "PlanValidation", "Raft", "Replica", "Scheduler", "State", "TestJobfiles", "TestKit"]),
   tests("Core/NotifierTests", ["Codec", "Notifier", "TestKit"]),
   tests("Core/GossipTests", ["Gossip", "TestKit"]),
   tests("Core/ACLTests", ["ACL", "Model"]),
-  tests("Core/AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "Simulation", "State", "TestJobfiles"]),
+  tests("Core/AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "State", "TestJobfiles"]),
   tests("Core/StateTests", ["Codec", "Model", "State", "TestKit"]),
   tests("Core/ModelTests", ["Codec", "Model", "TestKit"]),
   tests(
@@ -468,7 +468,7 @@ let testTargets: [Target] = [
   tests(
     "Node/Allocations/WorkloadTests",
     ["Codec", "Drivers", "Isolation", "Linux", "Model", "Supervisor", "TestKit", "Workload"]),
-  tests("Node/Allocations/LifecycleTests", ["Codec", "Drivers", "Lifecycle", "Model", "TestJobfiles"]),
+  tests("Node/Allocations/LifecycleTests", ["Codec", "DriverValues", "Lifecycle", "Model", "TestJobfiles"]),
   tests("Node/Allocations/RunnerTests", ["Codec", "Linux", "Model", "Runner", "Storage", "TestKit"]),
   tests(
     "Node/Allocations/TemplatesTests",
@@ -550,6 +550,7 @@ let testTargets: [Target] = [
   tests(
     "SupervisorTests", ["Async", "Isolation", "IsolationAttempts", "Linux", "Supervisor", "TestKit"],
     path: "Tests/Isolation/SupervisorTests"),
+  tests("SimulatorTests", ["Linux", "Promises", "Simulation", "TestKit"], path: "Tests/Simulation/SimulatorTests"),
   tests(
     "OracleTests",
     [

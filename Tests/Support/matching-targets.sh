@@ -3,7 +3,8 @@
 set -eu
 cd "$(dirname "$0")/.."
 
-grep -rE --include='*.swift' '(struct|extension|func) ' Unit Integration Conformance/OracleTests Isolation/SupervisorTests |
+grep -rE --include='*.swift' '(struct|extension|func) ' Unit Integration Conformance/OracleTests Isolation/SupervisorTests \
+  Simulation/SimulatorTests |
   awk '{
     match($0, /[A-Za-z0-9]+Tests\//)
     target = /^Integration/ ? "IntegrationTests" : substr($0, RSTART, RLENGTH - 1)

@@ -14,18 +14,21 @@ public enum CommandLineTool {
   /// - Parameters:
   ///   - arguments: the words after the program's name.
   ///   - environment: the process' environment.
+  ///   - offline: for the commands that check a job or open a server's files without an agent.
   ///   - externalCommands: commands of other modules, which parsing, help and completion treat like those here.
   /// - Returns: the exit status. 127 for a command that does not exist.
   public static func run(
-    arguments: [String], environment: [String: String], externalCommands: [ExternalCommand] = []
+    arguments: [String], environment: [String: String], offline: any OfflineTools,
+    externalCommands: [ExternalCommand] = []
   ) -> Int32 {
     if arguments.first == LockGuard.argument {
       return LockGuard.run(Array(arguments.dropFirst()), environment: environment)
     }
     signal(SIGPIPE, SIG_DFL)
     let commands = CommandRegistry.commands(forFirstWord: arguments.first) + externalCommands.map(\.command)
-    return Tool(commands: commands, environment: environment, clock: { Clock.realtimeNanoseconds }, sink: nil)
-      .run(arguments)
+    let tool = Tool(
+      commands: commands, environment: environment, clock: { Clock.realtimeNanoseconds }, offline: offline, sink: nil)
+    return tool.run(arguments)
   }
 }
 
@@ -123,6 +126,7 @@ struct Tool: Sendable {
   let commands: [Command]
   let environment: [String: String]
   let clock: @Sendable () -> Int64
+  let offline: any OfflineTools
   /// See `Terminal`.
   let sink: (@Sendable (UnsafeRawBufferPointer, Int32) -> Void)?
 
@@ -176,7 +180,7 @@ struct Tool: Sendable {
         if let reason = flag.reasonForNoEffect { output.printError(NoEffect.warning("-" + flag.name, because: reason)) }
       }
       let invocation = Invocation(
-        command: command, parsed: parsed, environment: environment, terminal: output, clock: clock)
+        command: command, parsed: parsed, environment: environment, terminal: output, clock: clock, offline: offline)
       let status = try command.run(invocation)
       try Terminal.checkOutput(status: status)
       if parsed.has("ui") { try WebPage(showing: invocation)?.open(invocation) }

@@ -85,5 +85,5 @@ if let status = AgentCommand.runChild(arguments: arguments()) { exit(status) }
 
 exit(
   CommandLineTool.run(
-    arguments: arguments(), environment: environment(),
+    arguments: arguments(), environment: environment(), offline: AgentTools(),
     externalCommands: [agent, configValidate, clientState, doctor]))

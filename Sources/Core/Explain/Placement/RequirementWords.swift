@@ -24,7 +24,7 @@ struct RequirementWords {
   }
 
   private init(
-    _ kind: Kind, needs text: String, _ verb: Shortfall.Verb, _ rest: String, observed: ((Node) -> String?)? = nil
+    _ kind: Kind, needs text: String, _ verb: NodeVerb, _ rest: String, observed: ((Node) -> String?)? = nil
   ) {
     self.init(kind, text, Shortfall(needs: text, verb, rest, observed: observed))
   }

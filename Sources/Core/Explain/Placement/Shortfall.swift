@@ -3,32 +3,19 @@ import Scheduler
 
 /// The words for a requirement that some nodes do not meet: "needs `need`; the only node `verb` `rest`".
 struct Shortfall {
-  enum Verb {
-    case be, have, lack, fail
-
-    func form(isPlural: Bool) -> String {
-      switch self {
-      case .be: isPlural ? "are" : "is"
-      case .have: isPlural ? "have" : "has"
-      case .lack: isPlural ? "lack" : "lacks"
-      case .fail: isPlural ? "do not" : "does not"
-      }
-    }
-  }
-
   typealias Quantity = UnmetRequirement.Quantity
 
   /// What the group asks for; empty where that goes without saying.
   private(set) var need: String = ""
   /// Nil if no node could help: `rest` is then a whole clause.
-  private(set) var verb: Verb?
+  private(set) var verb: NodeVerb?
   private(set) var rest: String = ""
   private(set) var quantity: Quantity?
   private var amount: Int64 = 0
   /// What a node has instead, for those who may read nodes. It takes the place of `verb` and `rest`.
   private var observed: ((Node) -> String?)?
 
-  init(needs need: String = "", _ verb: Verb, _ rest: String, observed: ((Node) -> String?)? = nil) {
+  init(needs need: String = "", _ verb: NodeVerb, _ rest: String, observed: ((Node) -> String?)? = nil) {
     self.need = need
     self.verb = verb
     self.rest = rest
@@ -82,7 +69,7 @@ struct Shortfall {
 
   private func words(_ available: Int64, _ nodes: [Node], isPlural: Bool, isAlone: Bool) -> (need: String, fact: String)
   {
-    let has: String = Verb.have.form(isPlural: isPlural)
+    let has: String = NodeVerb.have.form(isPlural: isPlural)
     if let quantity {
       // Rounding must not make too little look like enough.
       let isExact: Bool = Self.text(amount, quantity, isExact: false) == Self.text(available, quantity, isExact: false)

@@ -5,6 +5,9 @@ public import Codec
 
 /// One process (or what the driver makes of it) of a group.
 public struct JobTask: Record {
+  /// A task whose own `meta` has "true" under this key starts only when a caller has attached to it.
+  public static let attachKey: String = "serai_attach"
+
   /// Unique within the group; names its directory and its log files.
   public var name = ""
   /// Which driver runs it: `exec`, `java`, `raw_exec`.

@@ -1,5 +1,5 @@
 public import Codec
-public import Cron
+internal import Cron
 public import Model
 internal import Scheduler
 public import State
@@ -32,7 +32,7 @@ public struct PeriodicLaunches: Sendable {
 
   /// Knows no job yet.
   /// - Parameter timeZone: the zone of a name; nil where there is none.
-  public init(timeZone: @escaping @Sendable (String) -> TimeZone?) { self.timeZone = timeZone }
+  init(timeZone: @escaping @Sendable (String) -> TimeZone?) { self.timeZone = timeZone }
 
   mutating func begin(_ state: StateReader, now: Timestamp) {
     (jobs, nextDeadline) = ([:], nil)
@@ -42,9 +42,9 @@ public struct PeriodicLaunches: Sendable {
   mutating func note(_ key: JobKey, _ job: StoredJob, now: Timestamp) {
     let spec = job.spec.value
     guard spec.isPeriodic, !spec.isParameterized, !job.isStopped, let periodic = spec.periodic,
-      let schedule = schedule(periodic)
+      let schedule = periodic.schedule(timeZone: timeZone)
     else { return forget(key) }
-    let next = Self.next(schedule, after: Self.coveredUntil(job, now: now))
+    let next = schedule.nextLaunch(after: Self.coveredUntil(job, now: now))
     jobs[key] = Tracked(schedule: schedule, prohibitsOverlap: periodic.prohibitOverlap ?? false, next: next)
     if let next { nextDeadline = nextDeadline.map { min($0, next) } ?? next }
   }
@@ -66,7 +66,7 @@ public struct PeriodicLaunches: Sendable {
       guard covered.isAhead(of: now) else { return nil }
 
       // The next launch has been made already, a little early. It is not made twice.
-      let next: Timestamp? = jobs[key].flatMap { Self.next($0.schedule, after: now) }
+      let next: Timestamp? = jobs[key].flatMap { $0.schedule.nextLaunch(after: now) }
       if next == job.lastLaunch, covered - now <= Self.earliestLaunch { return nil }
 
       var name: JobName = .init()
@@ -78,21 +78,6 @@ public struct PeriodicLaunches: Sendable {
 
   mutating func forget(_ key: JobKey) { jobs[key] = nil }
 
-  /// Nil for a job whose expressions or zone can't be read here; such are refused when they are registered.
-  public func schedule(_ periodic: PeriodicConfig) -> CronSchedule? {
-    let texts = ([periodic.spec ?? ""] + (periodic.specs ?? [])).filter { !$0.isEmpty }
-    let expressions = texts.compactMap { try? CronExpression($0) }
-    guard expressions.count == texts.count, !texts.isEmpty, let zone = timeZone(periodic.timeZone ?? "UTC") else {
-      return nil
-    }
-    return CronSchedule(expressions, in: zone)
-  }
-
-  /// The first time after another one.
-  public static func next(_ schedule: CronSchedule, after time: Timestamp) -> Timestamp? {
-    schedule.next(after: time.nanoseconds / 1_000_000_000).map { Timestamp(nanoseconds: $0 * 1_000_000_000) }
-  }
-
   /// The launch that is due; nil when none is.
   mutating func next(_ state: StateReader, now: Timestamp, random: inout RandomBits) -> Step? {
     guard let deadline = nextDeadline, deadline <= now else { return nil }
@@ -101,10 +86,10 @@ public struct PeriodicLaunches: Sendable {
     guard let (key, tracked) = due.min(by: { ($0.value.next ?? now, $0.key) < ($1.value.next ?? now, $1.key) }),
       let time = tracked.next
     else { return nil }
-    jobs[key]?.next = Self.next(tracked.schedule, after: now)
+    jobs[key]?.next = tracked.schedule.nextLaunch(after: now)
     guard let job = state.job(key) else { return nil }
     // More than one time has passed: the launch is for now, and stands for all of them.
-    let following = Self.next(tracked.schedule, after: time)
+    let following = tracked.schedule.nextLaunch(after: time)
     let isLate = following.map { $0 <= now } ?? false
     let moment = isLate ? Timestamp(nanoseconds: now.nanoseconds / 1_000_000_000 * 1_000_000_000) : time
     var skipped: ChildJobLaunch = .init()

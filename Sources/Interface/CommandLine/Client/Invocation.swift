@@ -8,6 +8,7 @@ struct Invocation: Sendable {
   let terminal: Terminal
   /// Nanoseconds since 1970-01-01T00:00:00Z.
   let clock: @Sendable () -> Int64
+  let offline: any OfflineTools
   /// The region to ask instead of the one that the flags and the environment name.
   var region: String?
 
@@ -46,7 +47,8 @@ struct Invocation: Sendable {
 
   /// The same command line for another command: what `status` hands on to.
   func selecting(_ command: Command) -> Invocation {
-    Invocation(command: command, parsed: parsed, environment: environment, terminal: terminal, clock: clock)
+    Invocation(
+      command: command, parsed: parsed, environment: environment, terminal: terminal, clock: clock, offline: offline)
   }
 
   /// The namespace for something that a file describes: the flags and the environment win over what the file says.

@@ -79,7 +79,7 @@ package actor AllocationRunner: HookContext {
     self.context = context
     let plan: AllocationPlan = try .init(allocation)
     self.plan = plan
-    let attached: [JobTask] = plan.group.tasks.filter { $0.meta[TaskStreams.metaKey] == "true" }
+    let attached: [JobTask] = plan.group.tasks.filter { $0.meta[JobTask.attachKey] == "true" }
     attachments = Dictionary(attached.map { ($0.name, TaskAttachment()) }) { first, _ in first }
     machine = plan.machine(maxKillTimeout: context.configuration.maxKillTimeout)
     machine.isStandby = allocation.isStandby

@@ -10,7 +10,7 @@ extension AllocationRunner {
     let names: [String] = try taskNames(request.task)
     guard names.count == 1, let attachment = attachments[names[0]], let driver = driver(of: names[0]) else {
       throw ClientError(
-        .invalid, "name a task of allocation \(id) that has meta { \(TaskStreams.metaKey) = true }, or use `alloc exec`"
+        .invalid, "name a task of allocation \(id) that has meta { \(JobTask.attachKey) = true }, or use `alloc exec`"
       )
     }
     updateAttachments()
@@ -21,7 +21,7 @@ extension AllocationRunner {
   func streams(of name: String, _ driver: any TaskDriver) async throws(DriverError) -> TaskStreams? {
     guard let attachment = attachments[name] else { return nil }
     guard driver is ExecDriver || driver is ContainerDriver else {
-      throw DriverError(.unsupported, "meta.\(TaskStreams.metaKey) needs the built-in driver exec, docker or podman")
+      throw DriverError(.unsupported, "meta.\(JobTask.attachKey) needs the built-in driver exec, docker or podman")
     }
     return try await attachment.takeStreams()
   }

@@ -3,9 +3,6 @@ package import Linux
 
 /// The standard streams of an attached task: they lead to a caller, and not to /dev/null and the logs.
 package struct TaskStreams: Sendable {
-  /// A task whose own `meta` has "true" under this key starts only when a caller has attached to it.
-  package static let metaKey: String = "serai_attach"
-
   let files: [OpenFile]
   let terminal: TerminalSize?
 

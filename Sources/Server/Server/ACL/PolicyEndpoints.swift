@@ -8,7 +8,7 @@ extension ACLEndpoints {
   /// Adds or replaces a policy.
   /// - Returns: the index of the change.
   public func setPolicy(_ given: ACLPolicy) async throws(ServerError) -> UInt64 {
-    try StandaloneChecks.check(given)
+    if let problem = given.problemWithLabels { throw ServerError(.invalid, problem) }
     do throws(PolicyError) {
       _ = try Policy(parsing: given.rules)
     } catch {
@@ -34,7 +34,7 @@ extension ACLEndpoints {
 
   /// Creates a role, or replaces the one with the given id.
   public func setRole(_ given: ACLRole) async throws(ServerError) -> ACLRole {
-    try Self.check(name: given.name, description: given.description, of: "role")
+    if let problem = given.problemWithLabels { throw ServerError(.invalid, problem) }
     guard !given.policies.isEmpty else {
       throw ServerError(.invalid, "role \"\(given.name)\": at least one policy should be specified")
     }
@@ -66,18 +66,6 @@ extension ACLEndpoints {
   static func checksum(of record: some Record) -> Blob {
     Blob(withUnsafeBytes(of: XXHash64.hash(Binary.encode(record)).bigEndian, Array.init))
   }
-
-  fileprivate static func check(name: String, description: String, of kind: String) throws(ServerError) {
-    let isValid: Bool = name.unicodeScalars.allSatisfy {
-      $0.isASCII && ($0.properties.isAlphabetic || ("0"..."9").contains($0) || $0 == "-")
-    }
-    guard isValid, (1...128).contains(name.utf8.count) else {
-      throw ServerError(.invalid, "invalid name \"\(name)\": that of a \(kind) has 1 to 128 letters, digits or hyphens")
-    }
-    guard description.utf8.count <= 256 else {
-      throw ServerError(.invalid, "\(kind) \"\(name)\": the description is longer than 256 bytes")
-    }
-  }
 }
 
 extension Array where Element: Hashable {
@@ -85,12 +73,5 @@ extension Array where Element: Hashable {
   var withoutRepeats: [Element] {
     var seen: Set<Element> = []
     return filter { seen.insert($0).inserted }
-  }
-}
-
-extension StandaloneChecks {
-  /// Checks a policy's name and description.
-  public static func check(_ policy: ACLPolicy) throws(ServerError) {
-    try ACLEndpoints.check(name: policy.name, description: policy.description, of: "policy")
   }
 }

@@ -1,28 +1,17 @@
 public import Codec
 internal import Linux
+public import Model
 internal import Raft
 internal import State
 internal import Storage
 
 /// Looks into the log of a server that does not run.
 public enum LogTool {
-  /// How far a log goes.
-  public struct Summary: Sendable {
-    /// The file beside which the entries are.
-    public var path: String
-    /// How many entries there are; those that a snapshot holds may be gone.
-    public var count: UInt64
-    /// The index of the first entry.
-    public var firstIndex: UInt64
-    /// The index of the last entry.
-    public var lastIndex: UInt64
-  }
-
   /// - Parameter dataDirectory: the server's `data_dir`.
   /// - Throws: `ServerError` naming what can't be read.
-  public static func summary(ofServer dataDirectory: String) throws(ServerError) -> Summary {
+  public static func summary(ofServer dataDirectory: String) throws(ServerError) -> LogSummary {
     try read(dataDirectory) { store, _ in
-      Summary(
+      LogSummary(
         path: store.path, count: store.last.index + 1 - store.firstIndex, firstIndex: store.firstIndex,
         lastIndex: store.last.index)
     }

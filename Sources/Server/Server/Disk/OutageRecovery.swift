@@ -1,21 +1,12 @@
 public import Codec
 internal import Linux
 internal import Log
+public import Model
 internal import Raft
 internal import Storage
 
 /// Looks at the data of a server that does not run, and makes the cluster of those that are left.
-public struct OutageRecovery: Sendable {
-  /// One member of the cluster.
-  public struct Peer: Sendable {
-    /// Its identity.
-    public let id: Identifier
-    /// Where it took RPC.
-    public let address: String
-    /// Whether it has a vote.
-    public let isVoter: Bool
-  }
-
+public struct OutageRecovery: StoppedServer {
   /// The server whose data it is.
   public let id: Identifier
   /// The term of the last entry of its log.
@@ -23,7 +14,7 @@ public struct OutageRecovery: Sendable {
   /// The last entry of its log.
   public let lastIndex: UInt64
   /// The members, as the log and the newest snapshot have them.
-  public let members: [Peer]
+  public let members: [RaftPeer]
   /// Whether the log ends in the middle of a change of the members.
   public var isChanging: Bool { membership.isJoint }
   private let membership: Membership
@@ -61,7 +52,7 @@ public struct OutageRecovery: Sendable {
       membership = opened.recovered.newestMembership
       members = membership.members.filter { $0.role != .leaving }.map { member in
         let place = MemberAddress(member.address)
-        return Peer(
+        return RaftPeer(
           id: place.id.isNone ? Identifier(high: member.id.rawValue, low: 0) : place.id, address: place.address,
           isVoter: member.role == .voter)
       }
@@ -74,7 +65,7 @@ public struct OutageRecovery: Sendable {
 
   /// Whether these can elect a leader: then they need no recovery. A majority of those who have a vote can, unless the log
   /// ends in the middle of a change of the members, which takes a majority of those before it as well.
-  public func isMajority(_ survivors: [Peer]) -> Bool {
+  public func isMajority(_ survivors: [RaftPeer]) -> Bool {
     let ids = Set(survivors.map { ServerID($0.id) })
     return membership.verdict { ids.contains($0) } == .won
   }
@@ -82,7 +73,7 @@ public struct OutageRecovery: Sendable {
   /// Writes the file that makes these servers the whole cluster when the server starts the next time.
   /// - Returns: its path.
   /// - Throws: `ServerError` naming the file.
-  public func write(_ survivors: [Peer]) throws(ServerError) -> String {
+  public func write(_ survivors: [RaftPeer]) throws(ServerError) -> String {
     let path = PeersFile.path(besideLog: logPath)
     // Where only new servers are left that had no vote yet, they are all that can go on.
     let hasVoter = survivors.contains { $0.isVoter }

@@ -1,4 +1,5 @@
 public import Codec
+public import Model
 internal import Raft
 internal import Replica
 internal import State
@@ -6,36 +7,14 @@ internal import Storage
 
 /// Looks into saved states, and into the snapshots in a data directory, without a server.
 public enum SnapshotTool {
-  /// What a snapshot's file says of itself.
-  public struct Inspection: Sendable {
-    /// The last entry of the log that it contains.
-    public var index: UInt64
-    /// The term of that entry.
-    public var term: UInt64
-    /// Its size in bytes.
-    public var size: UInt64
-    /// The XXH64 of the file.
-    public var checksum: UInt64
-    /// The version of the file's format.
-    public var version: UInt64
-    /// The index of the state in it.
-    public var stateIndex: UInt64
-    /// How many records it has of each kind.
-    public var counts: [(kind: String, count: Int)]
-    /// The members of the cluster that it was taken in.
-    public var members: [String]
-    /// Whether it carries the key ring, sealed by a passphrase.
-    public var hasKeyRing: Bool
-  }
-
   /// Reads a file from end to end, with all its checksums.
   /// - Throws: `ServerError` saying what is wrong with it.
-  public static func inspect(_ path: String) throws(ServerError) -> Inspection {
+  public static func inspect(_ path: String) throws(ServerError) -> SnapshotInspection {
     try read(path) { description in
       let contents = try SnapshotFile.read(description)
       let (size, checksum) = try SnapshotSource(path).measure()
       let state = contents.state.reader
-      return Inspection(
+      return SnapshotInspection(
         index: description.position.index, term: description.position.term, size: size, checksum: checksum,
         version: SnapshotFormat.version, stateIndex: state.index,
         counts: state.rowCounts,
@@ -48,7 +27,7 @@ public enum SnapshotTool {
   /// - Parameter limit: in bytes.
   /// - Throws: `ServerError` saying what is wrong with it.
   public static func restorable(_ path: String, limit: Int) throws(ServerError) -> (bytes: [UInt8], hasKeyRing: Bool) {
-    let inspection: Inspection = try inspect(path)
+    let inspection: SnapshotInspection = try inspect(path)
     let size: UInt64 = inspection.size
     guard size <= limit else {
       throw ServerError(.invalid, "\(path) has \(size) bytes, but at most \(limit) can be restored")

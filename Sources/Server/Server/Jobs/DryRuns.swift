@@ -66,9 +66,9 @@ public struct DryRuns: Subsystem {
     response.warnings = all.filter { !$0.isEmpty }.joined(separator: "\n")
     for move in refresh.moves { response.diff?.addImage(move.image, from: move.old, to: move.new, inGroup: move.group) }
     if job.isPeriodic, !job.isParameterized, let periodic = job.periodic,
-      let schedule = PeriodicLaunches(timeZone: configuration.duties.timeZone).schedule(periodic)
+      let schedule = periodic.schedule(timeZone: configuration.duties.timeZone)
     {
-      response.nextPeriodicLaunch = PeriodicLaunches.next(schedule, after: now) ?? .zeroValue
+      response.nextPeriodicLaunch = schedule.nextLaunch(after: now) ?? .zeroValue
     }
     return response
   }

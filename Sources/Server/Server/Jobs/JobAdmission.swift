@@ -173,8 +173,8 @@ public final class JobAdmission: Subsystem {
   /// Warns of a schedule that never matches, such as 30 February.
   private func scheduleWarnings(_ job: Job) -> [String] {
     guard job.isPeriodic, let periodic = job.periodic,
-      let schedule = PeriodicLaunches(timeZone: configuration.duties.timeZone).schedule(periodic),
-      PeriodicLaunches.next(schedule, after: now) == nil
+      let schedule = periodic.schedule(timeZone: configuration.duties.timeZone),
+      schedule.nextLaunch(after: now) == nil
     else { return [] }
 
     return ["periodic: no time in the future matches its cron expressions, so it runs only when a launch is forced"]

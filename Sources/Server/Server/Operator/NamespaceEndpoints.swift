@@ -14,7 +14,7 @@ public struct NamespaceEndpoints: Subsystem {
   public func upsertNamespace(_ namespace: Namespace, isGiven: @escaping @Sendable (String) -> Bool = { _ in true })
     async throws(ServerError) -> UInt64
   {
-    try StandaloneChecks.check(namespace)
+    if let problem = namespace.problem(isEgressRule: { EgressRule($0) != nil }) { throw ServerError(.invalid, problem) }
     return try await core.propose { state throws(ServerError) in
       guard namespace.quota.isEmpty || state.quota(namespace.quota) != nil else {
         throw ServerError(
@@ -69,7 +69,7 @@ public struct NamespaceEndpoints: Subsystem {
 
   /// Makes or replaces a node pool.
   public func upsertNodePool(_ pool: NodePool) async throws(ServerError) -> UInt64 {
-    try StandaloneChecks.check(pool)
+    if let problem = pool.problem { throw ServerError(.invalid, problem) }
     return try await core.propose(.nodePoolUpsert(NodePoolUpsert.with { $0.pools = [pool] })).index
   }
 
@@ -143,76 +143,4 @@ extension Namespace {
         + "allow: drain that node to move it"
     ]
   }
-
-  fileprivate var problem: String? {
-    guard isolation.isEmpty || isStrict else {
-      return "isolation is \"\(isolation)\": write \"strict\" or \"sandboxed\", or leave it out"
-    }
-    guard maxPriority == 0 || JobLimits.priorities.contains(maxPriority) else {
-      return
-        "max_priority is \(maxPriority): write a number from 1 to \(JobLimits.priorities.upperBound), or leave it out"
-    }
-    if serviceNames.count > 1024 { return "service_names has more than 1024 entries: use globs" }
-    if let name = serviceNames.first(where: { !isName(String($0.map { "*.".contains($0) ? "-" : $0 })) }) {
-      return
-        "service_names has \"\(name.prefix(200))\": write 1 to 128 letters, digits, hyphens, underscores, dots and *"
-    }
-    if let problem = trafficLimits?.problem { return problem }
-    if let pools = nodePoolConfiguration, !pools.denied.isEmpty {
-      if pools.allowed?.isEmpty == false { return "node_pool_config takes allowed or denied, not both" }
-      if pools.denied.contains(where: { Glob($0).matches(pools.defaultPool) }) {
-        return "node_pool_config denies its default pool \"\(pools.defaultPool)\": name another default"
-      }
-    }
-    guard let policy = networkPolicy else { return nil }
-    guard NetworkPolicy.Mode(rawValue: policy.default) != nil else {
-      return "network_policy: default is \"\(policy.default)\": write \"deny\", \"audit\" or \"allow\""
-    }
-    if policy.egress.count > NetworkPolicy.mostEntries {
-      return "network_policy: egress has more than \(NetworkPolicy.mostEntries) entries"
-    }
-    return policy.egress.first { EgressRule($0) == nil }.map {
-      "network_policy: egress has \"\($0.prefix(300))\": write a service, a network or a host name, with one port or none, such as "
-        + "\"db.service.consul\", \"10.1.0.0/16:5432\", \"[fd00::1]:443\" or \"*.example.org:443\""
-    }
-  }
-}
-
-extension StandaloneChecks {
-  /// Checks a namespace, but not what it refers to.
-  public static func check(_ namespace: Namespace) throws(ServerError) {
-    try requireName(namespace.name, described: namespace.description)
-    if let problem = namespace.problem { throw ServerError(.invalid, problem) }
-  }
-
-  /// Checks a node pool.
-  public static func check(_ pool: NodePool) throws(ServerError) {
-    guard isName(pool.name) else {
-      throw ServerError(
-        .invalid, "invalid name \"\(pool.name)\". Must be 1 to 128 letters, digits, hyphens and underscores")
-    }
-    if pool.name == "default" || pool.name == "all" {
-      throw ServerError(.invalid, "node pool \"\(pool.name)\" is built in and can't be changed: make one of your own")
-    }
-    guard pool.nodeIdentityTTL >= .zero else {
-      throw ServerError(.invalid, "NodeIdentityTTL is \(pool.nodeIdentityTTL); it must not be negative")
-    }
-    if let algorithm = pool.schedulerConfiguration?.schedulerAlgorithm, !algorithm.isEmpty {
-      try checkAlgorithm(algorithm)
-    }
-  }
-
-  static func requireName(_ name: String, described description: String) throws(ServerError) {
-    guard isName(name) else {
-      throw ServerError(.invalid, "invalid name \"\(name)\". Must be 1 to 128 letters, digits and hyphens")
-    }
-    if description.utf8.count > 256 { throw ServerError(.invalid, "description longer than 256 bytes") }
-  }
-}
-
-private func isName(_ name: String) -> Bool {
-  (1...128).contains(name.utf8.count)
-    && name.utf8.allSatisfy {
-      ($0 >= 0x30 && $0 <= 0x39) || ($0 >= 0x41 && $0 <= 0x5A) || ($0 >= 0x61 && $0 <= 0x7A) || $0 == 0x2D || $0 == 0x5F
-    }
 }

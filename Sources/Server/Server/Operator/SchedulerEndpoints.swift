@@ -11,7 +11,9 @@ extension OperatorEndpoints {
     var payload = SchedulerConfigurationUpdate()
     payload.configuration = configuration
     if configuration.schedulerAlgorithm.isEmpty { payload.configuration.schedulerAlgorithm = "binpack" }
-    try checkAlgorithm(payload.configuration.schedulerAlgorithm)
+    if let problem = SchedulerConfiguration.problem(withAlgorithm: payload.configuration.schedulerAlgorithm) {
+      throw ServerError(.invalid, problem)
+    }
     payload.expectedIndex = expectedIndex
     if let problem = configuration.batchQueue?.problem { throw ServerError(.invalid, problem) }
     return try await core.propose { [payload] state throws(ServerError) in
@@ -49,10 +51,4 @@ extension OperatorEndpoints {
     await catchUp(to: try await core.propose(.clusterScaling(update)).index)
   }
 
-}
-
-func checkAlgorithm(_ name: String) throws(ServerError) {
-  guard ["binpack", "spread"].contains(name) else {
-    throw ServerError(.invalid, "unknown scheduler algorithm \"\(name)\": use binpack or spread")
-  }
 }

@@ -114,7 +114,7 @@ func runTool(_ arguments: [String], environment: [String: String] = [:]) async -
       let captured = CapturedOutput()
       let status = Tool(
         commands: CommandRegistry.commands(forFirstWord: arguments.first), environment: environment, clock: { testNow },
-        sink: { bytes, descriptor in captured.append(bytes, descriptor) }
+        offline: ModelOnlyTools(), sink: { bytes, descriptor in captured.append(bytes, descriptor) }
       ).run(arguments)
       continuation.resume(
         returning: FakeAgent.Outcome(

@@ -124,7 +124,8 @@ import Testing
       flags: [.init(name: "dev", help: "h"), .init(name: "config", placeholder: "path", isRepeated: true, help: "h")]
     ) { flags in flags == ["dev": ["true"], "config": ["a", "b"]] ? 7 : 0 }
     let tool = Tool(
-      commands: CommandRegistry.commands + [command.command], environment: [:], clock: { 0 }, sink: { _, _ in })
+      commands: CommandRegistry.commands + [command.command], environment: [:], clock: { 0 }, offline: ModelOnlyTools(),
+      sink: { _, _ in })
     #expect(tool.run(["agent", "-dev", "-config=a", "-no-color", "-config", "b"]) == 7)
     #expect(tool.run(["agent", "-dve"]) == 1)
     #expect(Help.text(forGroup: [], commands: tool.commands).contains("    agent  "))

@@ -36,8 +36,10 @@ import Testing
   }
 
   @Test func noTestHasACopyOfAHelper() throws {
-    let files = ["Unit", "Integration", "Isolation/SupervisorTests", "Conformance/OracleTests"]
-      .flatMap { swiftFiles(under: "\(Programs.packageFolder)/Tests/\($0)") }
+    let files = [
+      "Unit", "Integration", "Isolation/SupervisorTests", "Conformance/OracleTests", "Simulation/SimulatorTests",
+    ]
+    .flatMap { swiftFiles(under: "\(Programs.packageFolder)/Tests/\($0)") }
     #expect(files.count > 300)
     for file in files where !file.hasSuffix("/TestKitTests.swift") {
       for copy in try copies(in: try contents(of: file)) {

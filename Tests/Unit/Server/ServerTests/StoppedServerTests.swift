@@ -79,7 +79,7 @@ import Testing
     let running = try await server(in: folder.path)
     await running.stop()
     let outage = try await OutageRecovery(dataDirectory: folder.path)
-    let learner = OutageRecovery.Peer(id: outage.id, address: "127.0.0.1:4647", isVoter: false)
+    let learner = RaftPeer(id: outage.id, address: "127.0.0.1:4647", isVoter: false)
     let path = try outage.write([learner])
     #expect(try Files.readText(path).contains("\"non_voter\": false"))
   }

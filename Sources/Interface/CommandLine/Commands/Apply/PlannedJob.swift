@@ -1,9 +1,7 @@
 internal import Codec
-internal import Drivers
 internal import HCL
 internal import HTTP
 internal import Model
-internal import Server
 
 /// A job of a folder, and what registering it would do.
 struct PlannedJob {
@@ -37,7 +35,7 @@ struct PlannedJob {
     do {
       plan = try invocation.client.put(path + "/plan", body: request) as JobPlanResponse
     } catch let error as APIError where waitsForSettings && error.status != .forbidden {
-      let problems: [String] = StandaloneChecks.validate(job, driverFindings: DriverAdmission.findings).problems
+      let problems: [String] = invocation.offline.validate(job).problems
       guard problems.isEmpty else { throw CommandFailure(Printed(list: problems)) }
     }
 

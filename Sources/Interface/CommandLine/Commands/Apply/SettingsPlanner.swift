@@ -3,7 +3,7 @@ internal import HCL
 internal import HTTP
 internal import Linux
 internal import Model
-internal import Server
+internal import Net
 
 /// An object other than a job that has to be created or updated.
 struct SettingChange {
@@ -39,7 +39,8 @@ struct SettingsPlanner {
 
   private func quota(_ entry: ApplyFolder.Entry<QuotaSpec>) throws -> SettingChange? {
     let name: String = entry.value.name
-    var new: QuotaSpec = try StandaloneChecks.stored(entry.value, regions: try client.get("/v1/regions"))
+    if let problem = entry.value.problem(regions: try client.get("/v1/regions")) { throw CommandFailure(problem) }
+    var new: QuotaSpec = entry.value.asStored
     var old: QuotaSpec? = try client.optional("/v1/quota/\(name.pathEncoded)")
     for place in new.limits.indices { new.limits[place].hash = "" }
     for place in (old?.limits ?? []).indices { old?.limits[place].hash = "" }
@@ -48,7 +49,7 @@ struct SettingsPlanner {
 
   private func pool(_ entry: ApplyFolder.Entry<NodePool>) throws -> SettingChange? {
     var new: NodePool = entry.value
-    try StandaloneChecks.check(new)
+    if let problem = new.problem { throw CommandFailure(problem) }
     let old: NodePool? = try client.optional("/v1/node/pool/\(new.name.pathEncoded)")
     // JSON has the default in the place of zero.
     if new.nodeIdentityTTL == .zero, old?.nodeIdentityTTL == NodePool.defaultIdentityTTL {
@@ -61,7 +62,7 @@ struct SettingsPlanner {
 
   private func namespace(_ entry: ApplyFolder.Entry<Namespace>) throws -> SettingChange? {
     let new: Namespace = entry.value
-    try StandaloneChecks.check(new)
+    if let problem = new.problem(isEgressRule: { EgressRule($0) != nil }) { throw CommandFailure(problem) }
     if !new.quota.isEmpty { try require(.quota, new.quota) }
     if let pool = new.nodePoolConfiguration?.defaultPool, !pool.isEmpty { try require(.nodePool, pool) }
 
@@ -72,7 +73,7 @@ struct SettingsPlanner {
   }
 
   private func policy(_ entry: ApplyFolder.Entry<ACLPolicy>) throws -> SettingChange? {
-    try StandaloneChecks.check(entry.value)
+    if let problem = entry.value.problemWithLabels { throw CommandFailure(problem) }
     let path: String = "/v1/acl/policy/\(entry.value.name.pathEncoded)"
     let old: ACLPolicy? = try client.optional(path)
 

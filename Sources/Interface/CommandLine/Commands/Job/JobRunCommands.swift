@@ -1,9 +1,7 @@
 internal import Codec
-internal import Drivers
 internal import HTTP
 internal import Jobspec
 internal import Model
-internal import Server
 
 /// Flags of the commands that read a jobspec.
 private let jobspecFlags: [Flag] = [
@@ -261,7 +259,7 @@ private func validated(_ request: JobValidateRequest, _ invocation: Invocation) 
   } catch let error as HTTPClientError where [.unreachable, .nameNotFound, .timedOut].contains(error.kind) {
     guard let job = request.job else { throw error }
     invocation.terminal.printError("No agent answers, so only the jobspec itself was checked: \(error)")
-    let (problems, warnings) = StandaloneChecks.validate(job, driverFindings: DriverAdmission.findings)
+    let (problems, warnings) = invocation.offline.validate(job)
     var response = JobValidateResponse()
     (response.validationErrors, response.warnings) = (problems, Printed(list: warnings).text)
     return response

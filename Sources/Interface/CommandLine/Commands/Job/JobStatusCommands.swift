@@ -1,6 +1,7 @@
 internal import Codec
+internal import Cron
+internal import Linux
 internal import Model
-internal import Server
 
 let jobStatus = Command(
   path: ["job", "status"], arguments: "[job]", summary: "List jobs, or show one",
@@ -109,7 +110,13 @@ private func jobPairs(_ job: Job, now: Int64) -> [(key: String, value: String)] 
 /// When a periodic job runs next and how long that is from now; nil for another job. Reckoned with this host's clock and
 /// time zones, which need not be the servers'.
 func nextLaunch(of job: Job, now: Int64) -> String? {
-  guard let next = TimeZoneDatabase.nextLaunch(of: job, after: Timestamp(nanoseconds: now)) else { return nil }
+  guard job.isPeriodic, !job.isParameterized, job.stop != true else { return nil }
+  let schedule = job.periodic?.schedule { name in
+    // A zone whose file can't be read is unknown here.
+    name.isEmpty ? .utc : TimeZone.named(name) { try? Files.read($0, limit: TimeZone.largestFile) }
+  }
+  guard let next = schedule?.nextLaunch(after: Timestamp(nanoseconds: now)) else { return nil }
+
   let seconds = (next.nanoseconds - now) / 1_000_000_000
   return "\(TimeText.absolute(nanoseconds: next.nanoseconds)) (\(spanText(seconds: seconds)) from now)"
 }

@@ -37,5 +37,3 @@ let jobWhy = Command(
   for text in waiting { terminal.print("* " + text) }
   return 0
 }
-
-func counted(_ count: Int, _ noun: String) -> String { count == 1 ? "1 \(noun)" : "\(count) \(noun)s" }

@@ -1,7 +1,6 @@
 internal import Codec
 internal import HTTP
 internal import Model
-internal import Server
 
 private let peerFlags: [Flag] = [
   .value("peer-id", "id", "The server's id."),
@@ -67,7 +66,7 @@ let operatorRaftInfo = Command(
   details: offlineDetails, completes: .files, usesAgent: false
 ) { invocation in
   let folder = try invocation.onlyArgument()
-  let summary = try offline { () throws(ServerError) in try LogTool.summary(ofServer: folder) }
+  let summary = try offline { try invocation.offline.logSummary(ofServer: folder) }
   invocation.terminal.print(
     """
     path:        \(summary.path)
@@ -85,8 +84,8 @@ let operatorRaftLogs = Command(
 ) { invocation in
   let folder = try invocation.onlyArgument()
   var separator: String = "[\n"
-  try offline { () throws(ServerError) in
-    try LogTool.entries(ofServer: folder) { entry in
+  try offline {
+    try invocation.offline.logEntries(ofServer: folder) { entry in
       // One at a time: the log may be larger than this machine's memory.
       invocation.terminal.write(Printed(lines: separator + JSON.text(entry, pretty: invocation.has("pretty"))).text)
       separator = ",\n"
@@ -118,13 +117,13 @@ let operatorRaftState = Command(
 ) { invocation in
   let folder = try invocation.onlyArgument()
   let last = Int64(try invocation.parsed.integer("last-index") ?? 0)
-  let state = try offline { () throws(ServerError) in try LogTool.state(ofServer: folder, through: last) }
+  let state = try offline { try invocation.offline.logState(ofServer: folder, through: last) }
   invocation.terminal.print(Printed(lines: JSON.text(state, pretty: true)))
   return 0
 }
 
-private func offline<Value>(_ body: () throws(ServerError) -> Value) throws(CommandFailure) -> Value {
-  do throws(ServerError) { return try body() } catch { throw CommandFailure("\(error)") }
+private func offline<Value>(_ body: () throws -> Value) throws(CommandFailure) -> Value {
+  do { return try body() } catch { throw CommandFailure("\(error)") }
 }
 
 private let autopilotPath = "/v1/operator/autopilot/configuration"

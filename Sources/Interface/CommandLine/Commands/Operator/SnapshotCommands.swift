@@ -3,7 +3,7 @@ internal import FilterExpression
 internal import Glibc
 internal import HTTP
 internal import Linux
-internal import Server
+internal import Model
 internal import Synchronization
 
 private let snapshotPath = "/v1/operator/snapshot"
@@ -29,10 +29,10 @@ private func save(
     if let failure { throw failure }
     try file.synchronizeData()
     // A connection that was cut shows here: the file's own checksums say whether it is whole.
-    guard try SnapshotTool.inspect(partial).hasKeyRing || passphrase == nil else {
+    guard try invocation.offline.inspectSnapshot(partial).hasKeyRing || passphrase == nil else {
       throw CommandFailure("the server's version cannot seal the key ring: upgrade it, or save without a passphrase")
     }
-    if isRedacted { try SnapshotTool.redact(partial) }
+    if isRedacted { try invocation.offline.redactSnapshot(partial) }
     try Files.rename(partial, to: path)
     try synchronizeName(of: path)
   } catch {
@@ -105,7 +105,7 @@ let operatorSnapshotRestore = Command(
     """, flags: [SnapshotPassphrase.flag]
 ) { invocation in
   let path = try invocation.onlyArgument()
-  let (bytes, hasKeyRing) = try SnapshotTool.restorable(path, limit: 2 << 30)
+  let (bytes, hasKeyRing) = try invocation.offline.restorableSnapshot(path, limit: 2 << 30)
   // One from the environment may be meant for other snapshots.
   let isWanted: Bool = hasKeyRing || invocation.parsed.value(SnapshotPassphrase.flag.name) != nil
   let passphrase: SnapshotPassphrase? = isWanted ? try SnapshotPassphrase(invocation) : nil
@@ -132,7 +132,7 @@ let operatorSnapshotRedact = Command(
     """, completes: .files, usesAgent: false
 ) { invocation in
   let path = try invocation.onlyArgument()
-  try SnapshotTool.redact(path)
+  try invocation.offline.redactSnapshot(path)
   invocation.terminal.print("Snapshot redacted")
   return 0
 }
@@ -142,7 +142,7 @@ let operatorSnapshotInspect = Command(
   flags: readFlags
 ) { invocation in
   let path = try invocation.onlyArgument()
-  let inspection = try SnapshotTool.inspect(path)
+  let inspection = try invocation.offline.inspectSnapshot(path)
   var counts = JSONObject()
   for (kind, count) in inspection.counts { counts[kind] = .int(Int64(count)) }
   let value: JSONValue = [
@@ -175,7 +175,9 @@ let operatorSnapshotState = Command(
   // Records of kinds that lack the filter's fields do not match.
   func matches(_ record: some Record) -> Bool { (try? filter?.selects(record)) == true }
   func isWanted(_ record: any Record) -> Bool { matches(record) }
-  let state: JSONValue = try filter == nil ? SnapshotTool.state(path) : SnapshotTool.state(path, where: isWanted)
+  let state: JSONValue =
+    try filter == nil
+    ? invocation.offline.snapshotState(path, where: nil) : invocation.offline.snapshotState(path, where: isWanted)
   invocation.terminal.print(Printed(lines: JSON.text(state, pretty: true)))
   return 0
 }
@@ -252,7 +254,7 @@ let operatorRaftRecover = Command(
     throw UsageError("name the server's data with -data-dir")
   }
   try becomeOwner(ofServerIn: folder)
-  let outage = try waiting { () throws(ServerError) in try await OutageRecovery(dataDirectory: folder) }
+  let outage = try waiting { try await invocation.offline.stoppedServer(folder) }
   let terminal = invocation.terminal
   terminal.print(
     Table.keyValues([

@@ -1,5 +1,4 @@
 internal import Codec
-internal import Drivers
 internal import Model
 
 /// The batch job that the flags and arguments of `task run` describe, as the API takes it.
@@ -36,7 +35,7 @@ func commandJobDefinition(id: String, hasTerminal: Bool, _ invocation: Invocatio
     task["Config"] = ["command": program, "args": .array(Array(words.dropFirst()))]
   }
   task["Env"] = .object(environment)
-  task["Meta"] = [TaskStreams.metaKey: "true", "serai_dollar": "$"]
+  task["Meta"] = [JobTask.attachKey: "true", "serai_dollar": "$"]
   task["Resources"] = limits
   task["LogConfig"] = ["Disabled": true]
   var group: JSONObject = ["Name": .string(CommandJob.attachedGroup), "Tasks": .array([.object(task)])]

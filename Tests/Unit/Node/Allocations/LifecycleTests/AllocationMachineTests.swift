@@ -1,5 +1,5 @@
 import Codec
-import Drivers
+import DriverValues
 import Model
 import Testing
 

@@ -1,5 +1,4 @@
 internal import Codec
-internal import Explain
 internal import HTTP
 internal import Model
 

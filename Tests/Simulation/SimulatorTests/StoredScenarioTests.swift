@@ -33,8 +33,10 @@ import Testing
   }
 
   @Test func eachRuleHasAStoryAMutantOrAKnownFailure() throws {
-    let stories = try ["Checker", "Rule"].map { try text(of: "Tests/Unit/Core/RaftTests/Promise\($0)Tests.swift") }
-      .joined()
+    let stories = try ["Checker", "Rule"].map {
+      try text(of: "Tests/Simulation/SimulatorTests/Promise\($0)Tests.swift")
+    }
+    .joined()
     let mutants = try text(of: "Tests/Simulation/Mutants/mutants.toml")
 
     for rule in Set(Rule.allCases).subtracting(Rule.knownFailures) {

@@ -1,5 +1,4 @@
 import Codec
-public import Model
 
 /// The scheduler's figures of a failed placement in words. Health, drains and migrations all take their wording from here.
 public struct PlacementFailure {
@@ -21,7 +20,7 @@ public struct PlacementFailure {
       return "it waits for its quota: " + metric.quotaExhausted.joined(separator: "; ")
     }
 
-    let causes: [(nodes: Int, words: (verb: Shortfall.Verb, rest: String))] =
+    let causes: [(nodes: Int, words: (verb: NodeVerb, rest: String))] =
       metric.constraintFiltered.map { ($0.value, filter($0.key)) }
       + metric.dimensionExhausted.map { ($0.value, (.have, shortage($0.key))) }
     if !causes.isEmpty {
@@ -40,7 +39,7 @@ public struct PlacementFailure {
       + (isAnywhere ? "" : " and datacenter \(Self.either(job.datacenters))")
   }
 
-  private func filter(_ reason: String) -> (verb: Shortfall.Verb, rest: String) {
+  private func filter(_ reason: String) -> (verb: NodeVerb, rest: String) {
     switch reason {
     case "missing compatible host volumes":
       let sources: [String] = (group?.volumes.values.filter { $0.type != "csi" } ?? []).map(\.source)

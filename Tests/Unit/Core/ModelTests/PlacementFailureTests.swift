@@ -1,7 +1,5 @@
 import Codec
-import Explain
 import Model
-import Scheduler
 import Testing
 
 struct PlacementFailureTests {

@@ -1,0 +1,28 @@
+public import Codec
+public import Model
+
+/// What a few commands do without an agent, with the code of the server and the drivers.
+///
+/// The program hands it in, so that the CLI and its tests are compiled without those modules.
+public protocol OfflineTools: Sendable {
+  /// What is wrong with a job in any cluster.
+  func validate(_ job: Job) -> (problems: [String], warnings: [String])
+
+  /// Reads a snapshot file from end to end, with all its checksums.
+  func inspectSnapshot(_ path: String) throws -> SnapshotInspection
+  /// A snapshot file of at most `limit` bytes, as the servers restore it.
+  func restorableSnapshot(_ path: String, limit: Int) throws -> (bytes: [UInt8], hasKeyRing: Bool)
+  /// The records of a snapshot file, without secrets: all, or those that `isWanted` selects.
+  func snapshotState(_ path: String, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue
+  /// Removes the secrets from a snapshot file.
+  func redactSnapshot(_ path: String) throws
+
+  /// How far a stopped server's log goes.
+  func logSummary(ofServer dataDirectory: String) throws -> LogSummary
+  /// Passes each entry of a stopped server's log to `take`, in order.
+  func logEntries(ofServer dataDirectory: String, _ take: (JSONValue) -> Void) throws
+  /// A stopped server's state after entry `last`, which counts back from the end if it is zero or less.
+  func logState(ofServer dataDirectory: String, through last: Int64) throws -> JSONValue
+  /// Opens a stopped server for a recovery.
+  func stoppedServer(_ dataDirectory: String) async throws -> any StoppedServer
+}

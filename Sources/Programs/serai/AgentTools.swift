@@ -1,0 +1,38 @@
+internal import Codec
+internal import CommandLine
+internal import Drivers
+internal import Model
+internal import Server
+
+/// Gives the CLI the parts of the agent that work without one running.
+struct AgentTools: OfflineTools {
+  func validate(_ job: Job) -> (problems: [String], warnings: [String]) {
+    StandaloneChecks.validate(job, driverFindings: DriverAdmission.findings)
+  }
+
+  func inspectSnapshot(_ path: String) throws -> SnapshotInspection { try SnapshotTool.inspect(path) }
+
+  func restorableSnapshot(_ path: String, limit: Int) throws -> (bytes: [UInt8], hasKeyRing: Bool) {
+    try SnapshotTool.restorable(path, limit: limit)
+  }
+
+  func snapshotState(_ path: String, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue {
+    try SnapshotTool.state(path, where: isWanted)
+  }
+
+  func redactSnapshot(_ path: String) throws { try SnapshotTool.redact(path) }
+
+  func logSummary(ofServer dataDirectory: String) throws -> LogSummary { try LogTool.summary(ofServer: dataDirectory) }
+
+  func logEntries(ofServer dataDirectory: String, _ take: (JSONValue) -> Void) throws {
+    try LogTool.entries(ofServer: dataDirectory, take)
+  }
+
+  func logState(ofServer dataDirectory: String, through last: Int64) throws -> JSONValue {
+    try LogTool.state(ofServer: dataDirectory, through: last)
+  }
+
+  func stoppedServer(_ dataDirectory: String) async throws -> any StoppedServer {
+    try await OutageRecovery(dataDirectory: dataDirectory)
+  }
+}

@@ -1,0 +1,26 @@
+import Codec
+import CommandLine
+import Model
+import TestKit
+
+/// Validates jobs by the model's rules alone, and opens no server's files. The integration tests have the real tools.
+struct ModelOnlyTools: OfflineTools {
+  private let refusal: Failure = Failure("these tests have no server's files")
+
+  func validate(_ given: Job) -> (problems: [String], warnings: [String]) {
+    var job = given
+    job.canonicalize()
+    job.fillRegistrationDefaults()
+    let findings = job.findings()
+    return (findings.errors.map(\.description), findings.warnings.map(\.description))
+  }
+
+  func inspectSnapshot(_ path: String) throws -> SnapshotInspection { throw refusal }
+  func restorableSnapshot(_ path: String, limit: Int) throws -> (bytes: [UInt8], hasKeyRing: Bool) { throw refusal }
+  func snapshotState(_ path: String, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue { throw refusal }
+  func redactSnapshot(_ path: String) throws { throw refusal }
+  func logSummary(ofServer dataDirectory: String) throws -> LogSummary { throw refusal }
+  func logEntries(ofServer dataDirectory: String, _ take: (JSONValue) -> Void) throws { throw refusal }
+  func logState(ofServer dataDirectory: String, through last: Int64) throws -> JSONValue { throw refusal }
+  func stoppedServer(_ dataDirectory: String) async throws -> any StoppedServer { throw refusal }
+}
