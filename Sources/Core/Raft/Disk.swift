@@ -80,11 +80,7 @@ extension RaftCore {
     durable = log.last
     // What was handed out was on disk. Anything beyond may be an entry that a newer leader has overruled: what is
     // committed at its place is to be heard from that leader again.
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active != .keepsCommitAfterFullDisk { commit = delivered }
-    #else
-      commit = delivered
-    #endif
+    commit = delivered
     memberships = []
     if let snapshot = recovered.snapshot { memberships.append((snapshot.membershipIndex, snapshot.membership)) }
     for entry in recovered.entries where entry.kind == Entry.membershipKind {

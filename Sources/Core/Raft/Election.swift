@@ -38,13 +38,7 @@ extension RaftCore {
 
   /// How a vote stands over the voters in use.
   func verdict(_ vote: (ServerID) -> Bool?) -> Quorum.Verdict {
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .electedByNewerHalfAlone {
-        let voters = membership.membership.voters
-        return Quorum.verdict(count: voters.count) { vote(voters[$0]) }
-      }
-    #endif
-    return membership.membership.verdict(vote)
+    membership.membership.verdict(vote)
   }
 
   /// Asks the voters whether an election would succeed, so that a server that was cut off does not depose a working
@@ -91,22 +85,10 @@ extension RaftCore {
   private func isVoter(_ member: Member) -> Bool { member.role == .voter || member.votesInOutgoing }
 
   private func tally(_ votes: [(id: ServerID, granted: Bool)]) -> Quorum.Verdict {
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .everyAnswerIsAVoteMore {
-        let needed = membership.membership.voters.count / 2 + 1
-        return votes.count { $0.granted } >= needed ? .won : .open
-      }
-    #endif
-    return verdict { id in votes.first { $0.id == id }?.granted }
+    verdict { id in votes.first { $0.id == id }?.granted }
   }
 
   private static func record(_ from: ServerID, _ granted: Bool, in votes: inout [(id: ServerID, granted: Bool)]) {
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .everyAnswerIsAVoteMore {
-        votes.append((from, granted))
-        return
-      }
-    #endif
     if !votes.contains(where: { $0.id == from }) { votes.append((from, granted)) }
   }
 
@@ -114,11 +96,7 @@ extension RaftCore {
 
   mutating func answerPreVote(_ from: ServerID, term asked: UInt64, last: Position) {
     guard quarantine == nil, !isStorageFull else { return }
-    var isFree = !isLeaderAlive
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .preVotesAgainstLeaders { isFree = true }
-    #endif
-    let granted = asked > term && isFree && last.isAtLeastAsUpToDate(as: log.lastPosition)
+    let granted = asked > term && !isLeaderAlive && last.isAtLeastAsUpToDate(as: log.lastPosition)
     send(.preVoteReply(term: asked, granted: granted), to: from)
   }
 
@@ -135,10 +113,7 @@ extension RaftCore {
   /// §3.4 and §3.6.1: one vote a term, for a log at least as up to date as this one.
   mutating func answerVote(_ from: ServerID, last: Position, isTransfer: Bool) {
     guard quarantine == nil, !isStorageFull, isTransfer || !isLeaderAlive else { return }
-    var upToDate = last.isAtLeastAsUpToDate(as: log.lastPosition)
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .votesForShorterLogs { upToDate = true }
-    #endif
+    let upToDate = last.isAtLeastAsUpToDate(as: log.lastPosition)
     let granted = upToDate && (vote == nil || vote == from) && role != .leader
     if granted, vote == nil {
       vote = from

@@ -45,13 +45,6 @@ extension RaftCore {
     }
     let last = previous.index + UInt64(request.entries.count)
     guard take(request) else { return }
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .acknowledgesWholeLog {
-        acknowledge(durable, request, to: from)
-        return setCommit(min(request.commit, last))
-      }
-      if DeliberateBug.active == .commitsBeyondRequest { setCommit(min(request.commit, log.last)) }
-    #endif
     if last > durable, !request.entries.isEmpty, let write = writing.first(where: { $0.last >= last }) {
       // §3.8: acknowledged is what is on disk.
       send(
@@ -68,9 +61,6 @@ extension RaftCore {
   private mutating func take(_ request: Append) -> Bool {
     var fresh = request.entries[...]
     while let entry = fresh.first, entry.index <= log.base.index || log.term(at: entry.index) == entry.term {
-      #if DELIBERATE_BUGS
-        if DeliberateBug.active == .truncatesEqualEntries, entry.index > commit { break }
-      #endif
       fresh.removeFirst()
     }
     guard let first = fresh.first else { return true }

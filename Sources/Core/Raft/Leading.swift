@@ -40,10 +40,7 @@ extension RaftCore {
     // A leader whose host stood still has asked nobody meanwhile: it asks before it gives up.
     let contact = quorumContact
     if contact > answeredContact { (answeredContact, unansweredRounds) = (contact, 0) }
-    var isLost = contact + limits.electionTimeout <= now && unansweredRounds >= 3 && !isAlone
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .leadsAlone { isLost = false }
-    #endif
+    let isLost = contact + limits.electionTimeout <= now && unansweredRounds >= 3 && !isAlone
     if isLost {
       follow(term: term, leader: nil, why: "no majority has answered for \(limits.electionTimeout / 1_000_000) ms")
       return
@@ -61,9 +58,6 @@ extension RaftCore {
   /// The highest value that a majority has reached, in both configurations while joint (§4.3).
   func quorum(_ value: (borrowing Progress) -> UInt64) -> UInt64 {
     let incoming = majority(outgoing: false, value)
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .committedByNewerHalfAlone { return incoming }
-    #endif
     guard membership.membership.isJoint else { return incoming }
     return min(incoming, majority(outgoing: true, value))
   }
@@ -223,9 +217,6 @@ extension RaftCore {
   mutating func noteAppend(_ from: ServerID, _ reply: AppendReply) {
     guard role == .leader, let place = place(of: from) else { return }
     peers[place].contact = max(peers[place].contact, min(reply.sent, now))
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .leaseFromAnswer { peers[place].contact = now }
-    #endif
     if reply.round > peers[place].round, reply.round <= round {
       peers[place].round = reply.round
       finishReads()
@@ -289,9 +280,6 @@ extension RaftCore {
   /// disk. Its count of starts need not show that, when the copy was made while it ran. A denial of the same start is a
   /// reply that is late.
   private mutating func hasLostEntries(_ peer: Progress, without previous: UInt64) -> Bool {
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .overlooksLostEntries { return false }
-    #endif
     guard previous > 0, previous <= peer.match, let then = peer.matchedIn, let now = knownStart(of: peer.id),
       then != now
     else { return false }
@@ -311,17 +299,8 @@ extension RaftCore {
   /// §3.6.2: counting commits only an entry of the leader's own term; everything before is committed with it.
   mutating func advanceCommit() {
     guard role == .leader else { return }
-    var own = durable
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .countsUnsyncedEntries { own = log.last }
-    #endif
-    let reached = min(quorum { $0.id == id ? own : $0.match }, log.last)
-    guard reached > commit else { return }
-    var ownTerm = reached >= termStart
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .commitsOlderTermsByCounting { ownTerm = true }
-    #endif
-    guard ownTerm else { return }
+    let reached = min(quorum { $0.id == id ? durable : $0.match }, log.last)
+    guard reached > commit, reached >= termStart else { return }
     setCommit(reached)
     finishReads()
   }

@@ -167,10 +167,6 @@ public struct RaftCore: Sendable {
     memberships = Self.memberships(recovered)
     // A server that never ran has promised nothing to anybody.
     leaderContact = term == 0 ? 0 : max(1, now)
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .forgetsVote { (vote, leaderContact) = (nil, 0) }
-      if DeliberateBug.active == .forgetsLeader { leaderContact = 0 }
-    #endif
     rebuildPeers()
     resetElectionTimer()
     if let quarantine { output.events.append(.quarantined(quarantine)) }
@@ -434,9 +430,6 @@ public struct RaftCore: Sendable {
     }
     let known = seen[place].incarnation
     if message.incarnation == known { return true }
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .acceptsOlderStarts { return true }
-    #endif
     if message.incarnation.count > known.count {
       seen[place].incarnation = message.incarnation
       return true

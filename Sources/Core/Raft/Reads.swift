@@ -54,12 +54,7 @@ extension RaftCore {
     output.reads.append(.init(id: id ^ ownBits, index: index))
   }
 
-  private var ownBits: UInt64 {
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .takesAnswersOfOlderStarts { return 0 }
-    #endif
-    return incarnation.bits
-  }
+  private var ownBits: UInt64 { incarnation.bits }
 
   mutating func answerReadIndex(_ from: ServerID, id: UInt64) {
     guard role == .leader else {
@@ -71,11 +66,8 @@ extension RaftCore {
 
   private mutating func beginRead(_ origin: ReadQueue.Origin, _ kind: ReadKind) {
     // §6.4 step 1: before an entry of its own term is committed a leader does not know what is.
-    var isSettled = isSettled
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .readsBeforeOwnTerm { isSettled = true }
-    #endif
-    if isSettled, isAlone || (kind == .lease && holdsLease) {
+    let needsNoRound = isAlone || (kind == .lease && holdsLease)
+    if isSettled && needsNoRound {
       answerRead(origin, index: commit)
       return
     }
@@ -85,9 +77,6 @@ extension RaftCore {
     }
     let isIdle = reads.waiting.isEmpty
     reads.waiting.append(.init(origin: origin, index: max(commit, termStart), round: 0))
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .readsByOlderRound, !isIdle { reads.waiting[reads.waiting.count - 1].round = round }
-    #endif
     if isIdle { beginRound() }
   }
 
@@ -99,11 +88,7 @@ extension RaftCore {
   /// Whether nobody else can lead before the lease ends (§6.4.1). Not after leadership was offered to somebody: the target
   /// may use the offer at any time.
   var holdsLease: Bool {
-    var isOffered = hasOfferedLeadership
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .keepsLeaseAfterOffer { isOffered = false }
-    #endif
-    return !isOffered && quorumContact + limits.lease > now
+    !hasOfferedLeadership && quorumContact + limits.lease > now
   }
 
   private mutating func beginRound() {

@@ -9,10 +9,7 @@ extension RaftCore {
     guard role == .leader else { return .failure(.notLeader(leader)) }
     if let transfer { return .failure(.transferring(to: transfer.to)) }
     let current = membership
-    var isFinished = isSettled && current.index <= commit && !current.membership.isJoint
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .overlapsChanges { isFinished = true }
-    #endif
+    let isFinished = isSettled && current.index <= commit && !current.membership.isJoint
     guard isFinished else {
       return .failure(.invalid("a change of members is not finished yet"))
     }
@@ -61,9 +58,6 @@ extension RaftCore {
   /// A truncated configuration was never in force.
   mutating func dropMemberships(from index: UInt64) {
     let count = memberships.count
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .keepsTruncatedMembership { return }
-    #endif
     while let last = memberships.last, last.index >= index { memberships.removeLast() }
     if memberships.count != count { membershipChanged() }
   }

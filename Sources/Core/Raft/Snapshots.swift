@@ -140,10 +140,7 @@ extension RaftCore {
 
   /// Whether a snapshot of this place has nothing that is new here.
   private func hasReached(_ position: Position) -> Bool {
-    #if DELIBERATE_BUGS
-      if DeliberateBug.active == .takesOlderSnapshots { return false }
-    #endif
-    return log.contains(position) || position.index <= commit && !isOverruled(by: position)
+    log.contains(position) || position.index <= commit && !isOverruled(by: position)
   }
 
   private mutating func reply(_ outcome: AppendReply.Outcome, _ piece: SnapshotPiece, to: ServerID) {

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Puts past faults of the scheduler back, and shows that the checker finds each.
+"""Puts past faults of the scheduler back, plants mistakes in Raft, and shows that the simulator finds each.
 
 The sources have no trace of the mutants. `copy` writes all of them into a copy of the package, each behind a test of the variable
 SERAI_MUTANT, so one build of serai-sim has them all.
@@ -20,6 +20,7 @@ HERE: Path = Path(__file__).resolve().parent
 PACKAGE: Path = HERE.parents[2]
 REGRESSIONS: Path = HERE.parent / "Regressions"
 MUTANTS: dict[str, dict[str, Any]] = tomllib.loads((HERE / "mutants.toml").read_text())
+WITH_SCENARIO: list[str] = [name for name, mutant in MUTANTS.items() if "workload" not in mutant]
 
 # A change of the scheduler shifts the timing of every scenario, and a change of the generator the meaning of every seed.
 MOST_TIMINGS: int = 100
@@ -28,29 +29,33 @@ SEEDS_AT_ONCE: int = 20
 
 SWITCH: str = """import Glibc
 
-package let activeMutant: String = getenv("SERAI_MUTANT").map { String(cString: $0) } ?? ""
+let activeMutant: String = getenv("SERAI_MUTANT").map { String(cString: $0) } ?? ""
 """
 
 
 def mutated_sources() -> dict[Path, str]:
     """Returns the text of each file that has a mutant, by its path in the package."""
-    sources = {Path("Sources/Core/Scheduler/ActiveMutant.swift"): SWITCH}
+    sources = {}
 
     for name, mutant in MUTANTS.items():
         path = Path("Sources/Core") / mutant["file"]
-        text = sources.get(path) or (PACKAGE / path).read_text()
+        module = Path(*path.parts[:3])
+        sources[module / "ActiveMutant.swift"] = SWITCH
 
-        # The formatter may break the expression anywhere.
-        found = re.findall(r"\s+".join(map(re.escape, mutant["right"].split())), text)
-        if len(found) != 1:
-            sys.exit(f"{path} has the expression of the mutant {name} {len(found)} times: adapt it in {HERE}/mutants.toml")
-        sources[path] = text.replace(found[0], f'(activeMutant == "{name}" ? ({mutant["wrong"]}) : ({found[0]}))')
+        for change in filter(None, (mutant, mutant.get("also"))):
+            text = sources.get(path) or (PACKAGE / path).read_text()
+
+            # The formatter may break the expression anywhere.
+            found = re.findall(r"\s+".join(map(re.escape, change["right"].split())), text)
+            if len(found) != 1:
+                sys.exit(f"{path} has the expression of the mutant {name} {len(found)} times: adapt it in {HERE}/mutants.toml")
+            sources[path] = text.replace(found[0], f'(activeMutant == "{name}" ? ({change["wrong"]}) : ({found[0]}))')
     return sources
 
 
 def check(_options: argparse.Namespace) -> None:
     mutated_sources()
-    for name in MUTANTS:
+    for name in WITH_SCENARIO:
         if not (REGRESSIONS / f"{name}.jsonl").is_file():
             sys.exit(f"the mutant {name} has no scenario in {REGRESSIONS}: `mutants.py hunt` finds one")
 
@@ -66,9 +71,9 @@ def copy(options: argparse.Namespace) -> None:
         (folder / path).write_text(text)
 
 
-def simulate(simulator: Path, mutant: str, *arguments: str) -> subprocess.CompletedProcess[str]:
-    environment = os.environ | {"SERAI_MUTANT": mutant}
-    return subprocess.run([simulator, "--combined", *arguments], env=environment, capture_output=True, text=True, check=False)
+def simulate(simulator: Path, mutant: str, *arguments: str, workload: str = "combined") -> subprocess.CompletedProcess[str]:
+    environment = os.environ | {"SERAI_MUTANT": mutant, "SWIFT_BACKTRACE": "enable=no"}
+    return subprocess.run([simulator, f"--{workload}", *arguments], env=environment, capture_output=True, text=True, check=False)
 
 
 def catches(simulator: Path, mutant: str, *scenario: str) -> bool:
@@ -104,7 +109,28 @@ def catching_seed(simulator: Path, mutant: str) -> str | None:
     return None
 
 
+def fails_its_workload(simulator: Path, mutant: str) -> bool:
+    """Returns whether some seed fails or traps with a mutant of Raft, and passes without."""
+    workload = MUTANTS[mutant]["workload"]
+    mutated = simulate(simulator, mutant, "--seeds", f"1..{MOST_SEEDS}", "--until-first", workload=workload)
+    seeds = re.findall(r"(?m)^seed (\d+)$", mutated.stdout)
+    if mutated.returncode == 0 or not seeds:
+        print(f"{mutant}: NOT CAUGHT in {len(seeds)} seeds", flush=True)
+        return False
+
+    if simulate(simulator, "", "--seed", seeds[-1], "--until-first", workload=workload).returncode != 0:
+        print(f"{mutant}: seed {seeds[-1]} of --{workload} FAILS WITHOUT IT TOO", flush=True)
+        return False
+
+    failure = re.search(r"(?m)^failed: (.{,140})", mutated.stdout)
+    print(f"{mutant}: caught after {seeds[-1]} seeds: {failure[1] if failure else 'the core trapped'}", flush=True)
+    return True
+
+
 def is_caught(simulator: Path, mutant: str) -> bool:
+    if mutant not in WITH_SCENARIO:
+        return fails_its_workload(simulator, mutant)
+
     stored = (REGRESSIONS / f"{mutant}.jsonl").read_text()
     catching = catching_timing(simulator, mutant, stored)
     if catching is None:
@@ -153,13 +179,13 @@ def main() -> None:
     command.add_argument("folder", type=Path)
     command.set_defaults(run=copy)
 
-    command = commands.add_parser("verify", help="play each mutant's scenario with the mutant and without it")
+    command = commands.add_parser("verify", help="play each mutant's scenario or workload with the mutant and without it")
     command.add_argument("simulator", type=Path)
     command.set_defaults(run=verify)
 
     command = commands.add_parser("hunt", help="find a timing or a seed that catches a mutant, and store its shrunk scenario")
     command.add_argument("simulator", type=Path)
-    command.add_argument("mutant", choices=MUTANTS)
+    command.add_argument("mutant", choices=WITH_SCENARIO)
     command.set_defaults(run=hunt)
 
     options = parser.parse_args()

@@ -1,5 +1,5 @@
 /// Mistakes that a shell around the core can make, made on purpose: a simulator that can't find them proves nothing.
-/// Mistakes inside the core are in its own list, `DeliberateBug`, and in no normal build.
+/// Mistakes inside the core are mutants, in Tests/Simulation/Mutants.
 public enum ShellBug: String, CaseIterable, Sendable {
   /// Writes are reported as done when they are handed to the disk: votes and acknowledgements go out before the sync.
   case answersBeforeSync
@@ -61,6 +61,13 @@ public enum ShellBug: String, CaseIterable, Sendable {
   case beginsStandbys
   /// An agent restarts with a new configuration without waiting for its turn.
   case takesNoTurns
+
+  /// The workload in which it shows soonest.
+  var family: Family {
+    if isOfRollouts { return .rollouts }
+    if isOfClusters { return .cluster }
+    return self == .forgetsQuarantine ? .elections : .registers
+  }
 
   /// Whether it needs standbys or a changing configuration to show.
   public var isOfRollouts: Bool { self == .beginsStandbys || self == .takesNoTurns }

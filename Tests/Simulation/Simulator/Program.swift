@@ -1,6 +1,5 @@
 import Glibc
 import Promises
-import Raft
 
 /// `serai-sim`: runs simulations and says what failed. Exit status 0: nothing; 1: something; 2: wrong arguments.
 public func runSimulations(_ arguments: [String]) -> Int32 {
@@ -45,14 +44,8 @@ public func runSimulations(_ arguments: [String]) -> Int32 {
       isTraced = true
       hasMessages = true
     case "--bug":
-      let name = rest.popFirst() ?? ""
-      shellBug = ShellBug(rawValue: name)
-      #if DELIBERATE_BUGS
-        DeliberateBug.active = DeliberateBug(rawValue: name)
-        if shellBug == nil, DeliberateBug.active == nil { return usage() }
-      #else
-        if shellBug == nil { return usage() }
-      #endif
+      shellBug = rest.popFirst().flatMap(ShellBug.init)
+      if shellBug == nil { return usage() }
     case "--bugs": isBugHunt = true
     case "--cluster": family = .cluster
     case "--rollouts": family = .rollouts
@@ -188,17 +181,13 @@ private func explain(_ plan: Plan, _ bug: ShellBug?) {
 /// For every deliberate mistake the first seed that finds it. Each is run by a process of its own, because a mistake may
 /// also be found by a trap of the core.
 private func huntBugs(upTo last: UInt64) -> Int32 {
-  var names = ShellBug.allCases.map(\.rawValue)
-  #if DELIBERATE_BUGS
-    names += DeliberateBug.allCases.map(\.rawValue)
-  #endif
   var missed = 0
-  for name in names {
-    let (seed, failure) = firstFailure(of: name, upTo: last)
+  for bug in ShellBug.allCases {
+    let (seed, failure) = firstFailure(of: bug, upTo: last)
     if let failure {
-      print("\(name): caught after \(seed) seeds: \(failure)")
+      print("\(bug): caught after \(seed) seeds: \(failure)")
     } else {
-      print("\(name): NOT caught in \(last) seeds")
+      print("\(bug): NOT caught in \(last) seeds")
     }
     fflush(nil)
     if failure == nil { missed += 1 }
@@ -206,22 +195,9 @@ private func huntBugs(upTo last: UInt64) -> Int32 {
   return missed == 0 ? 0 : 1
 }
 
-/// Of the core's own mistakes some show only where elections are hardest, or where there are to be none.
-private let ofElections = [
-  "forgetsVote", "commitsOlderTermsByCounting", "keepsLeaseAfterOffer", "forgetsLeader", "keepsCommitAfterFullDisk",
-  "leaseFromAnswer", "readsBeforeOwnTerm", "readsByOlderRound", "overlapsChanges", "takesAnswersOfOlderStarts",
-  "electedByNewerHalfAlone", "forgetsQuarantine",
-]
-private let ofMinorities = ["preVotesAgainstLeaders", "acceptsOlderStarts", "overlooksLostEntries"]
-
-private func firstFailure(of name: String, upTo last: UInt64) -> (seed: UInt64, failure: String?) {
-  let family: Family =
-    ShellBug(rawValue: name)?.isOfRollouts == true
-    ? .rollouts
-    : ShellBug(rawValue: name)?.isOfClusters == true
-      ? .cluster : ofElections.contains(name) ? .elections : ofMinorities.contains(name) ? .minority : .registers
+private func firstFailure(of bug: ShellBug, upTo last: UInt64) -> (seed: UInt64, failure: String?) {
   let command =
-    "SWIFT_BACKTRACE=enable=no /proc/\(getpid())/exe --\(family) --seeds 1..\(last) --bug \(name) --until-first 2>&1"
+    "SWIFT_BACKTRACE=enable=no /proc/\(getpid())/exe --\(bug.family) --seeds 1..\(last) --bug \(bug) --until-first 2>&1"
   guard let pipe = popen(command, "r") else { return (0, "can't run \(command)") }
   var seed: UInt64 = 0
   var failure: String?
