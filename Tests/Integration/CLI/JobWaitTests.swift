@@ -4,7 +4,7 @@ import TestKit
 import Testing
 
 /// `job run -wait`.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(10))) struct JobWaitTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(10)), .sharesAgent) struct JobWaitTests {
   private static let once: String = "restart { attempts = 0 }\nreschedule { attempts = 0 }\n"
 
   private func job(_ name: String, _ script: String, group: String = once) -> String {
@@ -16,8 +16,8 @@ import Testing
   }
 
   @Test func itPrintsTheOutputAndExitsWithTheTasksStatus() async throws {
-    try await Scratch.with { scratch in
-      let user = Operator(agent: try await Agent.development(scratch))
+    try await Agent.withShared { _, agent in
+      let user = Operator(agent: agent)
       let failed = try await wait(for: job("one", "echo first; echo oops >&2; exit 9"), as: user)
       #expect(failed.code == 9 && failed.output.contains("\nfirst\n") && failed.errors.contains("oops\n"), "\(failed)")
       for _ in 1...2 {
@@ -64,8 +64,8 @@ import Testing
   }
 
   @Test func itOutlastsRestartsReschedulesAndTheWaitForRoom() async throws {
-    try await Scratch.with { scratch in
-      let user = Operator(agent: try await Agent.development(scratch))
+    try await Agent.withShared { _, agent in
+      let user = Operator(agent: agent)
       let restart: String = "restart {\n attempts = 1\n delay = \"10ms\"\n}"
       #expect(try await wait(for: job("again", "! mkdir /local/seen", group: restart), as: user).code == 0)
       let reschedule: String = "restart { attempts = 0 }\nreschedule {\n attempts = 1\n delay = \"5s\"\n}"
@@ -89,8 +89,8 @@ import Testing
   }
 
   @Test func workThatIsScaledAwayHasNotCompleted() async throws {
-    try await Scratch.with { scratch in
-      let user = Operator(agent: try await Agent.development(scratch))
+    try await Agent.withShared { scratch, agent in
+      let user = Operator(agent: agent)
       let file = try scratch.write("job.hcl", job("long", "echo begun; exec sleep 600"))
       try await user.expect(
         "serai job run -wait \(file) | { grep -q ^begun; serai job scale -detach long 0; cat; }", code: 1,

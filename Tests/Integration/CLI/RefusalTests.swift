@@ -4,7 +4,7 @@ import Linux
 import Testing
 
 /// What this version does not run is refused by name, and mistakes are shown where they are.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct RefusalTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40)), .sharesAgent) struct RefusalTests {
   struct Block: Sendable, CustomTestStringConvertible {
     var name: String
     var job = ""
@@ -19,8 +19,7 @@ import Testing
   ]
 
   @Test func blocksThatAreNotRunAreNamed() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       for (number, block) in Self.blocks.enumerated() {
         let job = """
           job "refused" {
@@ -47,8 +46,7 @@ import Testing
   }
 
   @Test func unknownDriverIsNotPlaced() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       let job = shellJob("foreign", script: "true", driver: "lxc")
       let outcome = try await agent.serai("job", "run", try scratch.write("foreign.nomad.hcl", job))
       // Nomad's exit code for a job that can't be placed.

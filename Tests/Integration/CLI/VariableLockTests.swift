@@ -5,10 +5,9 @@ import Linux
 import Testing
 
 /// `var lock`: a command runs while its variable's lock is held, and nobody else's beside it.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(5))) struct VariableLockTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(5)), .sharesAgent) struct VariableLockTests {
   @Test func commandsOfOneLockRunOneAfterTheOther() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       try await agent.succeeds("var", "init", "-quiet", in: scratch.folder)
       try await agent.succeeds("var", "put", "@spec.nv.hcl", "key2=other", in: scratch.folder)
       try #require(try await agent.succeeds("var", "get", "-item", "key2", "path/to/variable") == "other")
@@ -35,8 +34,7 @@ import Testing
   }
 
   @Test func aRevertUndoesTheLastWriteUntilAPurge() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       func items() async throws -> JSONValue? { try await agent.get("/v1/var/app")["Items"] }
 
       try await agent.succeeds("var", "put", "app", "a=1", "b=2")
@@ -59,8 +57,7 @@ import Testing
   }
 
   @Test func whoComesTooOftenGivesUp() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       let answer = try await agent.request(
         .put, "/v1/var/leader?lock-acquire", body: #"{"Lock": {"TTL": 3600000000000, "LockDelay": "1s"}}"#)
       #expect(try answer.json["Lock"]?["TTL"] == "1h0m0s" && answer.json["Lock"]?["LockDelay"] == "1s", "\(answer)")

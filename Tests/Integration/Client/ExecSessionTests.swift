@@ -5,7 +5,7 @@ import Linux
 import Testing
 
 /// `alloc exec`: commands inside running tasks, by the command line and by the API.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct ExecSessionTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40)), .sharesAgent) struct ExecSessionTests {
   private static let job = shellJob(
     "host", script: "echo ready; exec sleep 100000", task: "env {\n COLOR = \"blue\"\n}")
 
@@ -17,8 +17,7 @@ import Testing
   }
 
   @Test func streamsAndStatusPassThrough() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.submit("host", Self.job)
       let allocation = try await agent.allocation(of: "host", being: "running")
       let id = allocation.short
@@ -50,8 +49,7 @@ import Testing
   }
 
   @Test func anActionIsACommandThatTheJobNames() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       let action = "action \"greet\" {\n command = \"/bin/sh\"\n args = [\"-c\", \"cat; echo $COLOR; exit 3\"]\n}\n"
       try await agent.submit(
         "host", shellJob("host", script: "exec sleep 100000", task: "env {\n COLOR = \"blue\"\n}\n" + action))
@@ -66,8 +64,7 @@ import Testing
   }
 
   @Test func refusalsSayWhy() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.submit("host", Self.job)
       let allocation = try await agent.allocation(of: "host", being: "running")
       let id = allocation.short
@@ -132,8 +129,7 @@ import Testing
     """
 
   @Test func aTerminalHasSizeSignalsAndAnEscape() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       try await agent.submit("host", Self.job)
       let id = try await agent.allocation(of: "host", being: "running").short
       let player = try scratch.write("player.py", Self.player)

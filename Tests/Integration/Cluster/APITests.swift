@@ -4,12 +4,11 @@ import Linux
 import Testing
 
 /// The HTTP API of a running agent: refusals, and what all reads have in common.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct APITests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40)), .sharesAgent) struct APITests {
   private static func sleeper(_ name: String) -> String { shellJob(name, script: "sleep 86400") }
 
   @Test func badRequestsAreRefusedWithTheirReason() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       let cases: [(HTTPMethod, String, String?, Int, String)] = [
         (.get, "/v1/nothing", nil, 404, "/v1/nothing"),
         (.get, "/nothing", nil, 404, "Invalid URL"),
@@ -52,8 +51,7 @@ import Testing
   }
 
   @Test func blockingQueryReturnsWithTheChange() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       let first = try await agent.request(.get, "/v1/jobs")
       let index = try #require(first.index)
       try #require(first.headers["X-Nomad-KnownLeader"] == "true" && first.headers["X-Nomad-LastContact"] != nil)
@@ -111,8 +109,7 @@ import Testing
   }
 
   @Test func keysAreReadWithoutRegardToCaseAndSparseJobsAreFilled() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       let job = """
         {"job": {"id": "sparse", "name": "sparse", "TYPE": "batch", "taskgroups": [{"name": "g", "tasks": [
           {"name": "t", "driver": "exec", "config": {"command": "/bin/true"}}]}]}}
@@ -133,8 +130,7 @@ import Testing
   }
 
   @Test func readsOfARunningJobHaveTheDocumentedShape() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.submit("shape", Self.sleeper("shape"))
       let allocation = try await agent.allocation(of: "shape", being: "running")
       let paths: [(String, [String])] = [
@@ -181,8 +177,7 @@ import Testing
   }
 
   @Test func logIsFollowedWhileItGrows() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       try await agent.submit(
         "talker", shellJob("talker", script: "i=0; while true; do i=$((i+1)); echo \"line $i\"; sleep 0.1; done"))
       let allocation = try await agent.allocation(of: "talker", being: "running")

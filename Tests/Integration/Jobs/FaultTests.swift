@@ -5,13 +5,12 @@ import Linux
 import Testing
 
 /// Tasks that misbehave, and hosts that are in their way.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct FaultTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40)), .sharesAgent) struct FaultTests {
   private static let noRestart =
     "restart {\n attempts = 0\n mode = \"fail\"\n}\nreschedule {\n attempts = 0\n unlimited = false\n}"
 
   @Test func takenPortIsNamed() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       let port = try FreePorts.next()
       let inTheWay = try ListeningSocket(port: port)
       scratch.atEnd { inTheWay.close() }
@@ -29,8 +28,7 @@ import Testing
   }
 
   @Test func commandThatIsNotThereIsNamedWithThePlacesLookedAt() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       for (name, command, place) in [
         ("bare", "no-such-command", "/usr/bin"), ("path", "/local/no-such-file", "/local/no-such-file"),
       ] {
@@ -62,8 +60,7 @@ import Testing
   }
 
   @Test func taskThatIgnoresItsSignalIsKilledAfterTheTimeout() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       let job = shellJob(
         "stubborn", script: "trap 'echo ignored' INT TERM\necho ready\nwhile true; do sleep 0.1; done",
         task: "kill_timeout = \"6s\"\nkill_signal = \"SIGTERM\"")
@@ -84,8 +81,7 @@ import Testing
   }
 
   @Test func memoryHogIsEndedAndItsNeighbourLeftAlone() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.submit("neighbour", shellJob("neighbour", script: "while true; do echo tick; sleep 0.1; done"))
       let neighbour = try await agent.allocation(of: "neighbour", being: "running")
       // The shell doubles a text until its memory is used up.
@@ -108,8 +104,7 @@ import Testing
   }
 
   @Test func logsStayWithinTheirRotation() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       let job = shellJob(
         "writer",
         script: """
@@ -145,8 +140,7 @@ import Testing
   }
 
   @Test func descendantsThatForkAwayAreEndedWithTheTask() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       let marker = "8641.\(UInt32.random(in: 100_000...999_999))"
       let job = shellJob(
         "forker", type: "batch",
@@ -166,8 +160,7 @@ import Testing
   }
 
   @Test func jobThatNeedsMoreThanThereIsSaysWhichDimension() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       let job = shellJob("large", script: "sleep 86400", memory: 100_000_000)
       let outcome = try await agent.serai("job", "run", try scratch.write("large.nomad.hcl", job))
       try #require(

@@ -4,7 +4,7 @@ import Linux
 import Testing
 
 /// Driver `java`, with a jar that comes as an artifact.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct JavaJobTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40)), .sharesAgent) struct JavaJobTests {
   /// The class below, compiled by javac 25 with --release 11 -g:none -proc:none:
   ///
   ///     public class Main {
@@ -98,9 +98,8 @@ import Testing
   }
 
   @Test func jarsAndClassesRunWithinTheTasksMemory() async throws {
-    try await Scratch.with { scratch in
+    try await Agent.withShared { scratch, agent in
       let server = try FileServer(scratch, ["/app.jar": try await Self.jar(scratch)])
-      let agent = try await Agent.development(scratch)
       let attributes = try await eventually("the node is known") {
         try await agent.get("/v1/nodes").arrayValue?.first?["ID"]?.stringValue
       }
@@ -146,9 +145,8 @@ import Testing
   }
 
   @Test func moreThanTheTasksMemoryIsAnOOMKill() async throws {
-    try await Scratch.with { scratch in
+    try await Agent.withShared { scratch, agent in
       let server = try FileServer(scratch, ["/app.jar": try await Self.jar(scratch)])
-      let agent = try await Agent.development(scratch)
       try await agent.submit(
         "eat",
         job(
@@ -165,9 +163,8 @@ import Testing
   }
 
   @Test func mistakesAreNamed() async throws {
-    try await Scratch.with { scratch in
+    try await Agent.withShared { scratch, agent in
       let server = try FileServer(scratch, ["/app.jar": [0]])
-      let agent = try await Agent.development(scratch)
       let both = try scratch.write("both.nomad.hcl", job("both", "class = \"Main\"\njar_path = \"x\"", server: server))
       #expect(try await agent.serai("job", "run", both).errors.contains("give either class or jar_path"))
       // Only the node knows what a variable stands for.

@@ -4,15 +4,14 @@ import Linux
 import Testing
 
 /// Jobs that launch others, and nodes that are emptied, as real processes.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct LaunchTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40)), .sharesAgent) struct LaunchTests {
   private static func batch(_ name: String, _ block: String, script: String, task: String = "") -> String {
     shellJob(name, type: "batch", script: script, task: task).replacing(
       "type = \"batch\"", with: "type = \"batch\"\n\(block)")
   }
 
   @Test func aDispatchedJobFindsItsPayloadAndMetadata() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       let job = Self.batch(
         "import", "parameterized {\n payload = \"required\"\n meta_required = [\"who\"]\n}",
         script: "echo \"$NOMAD_META_who: $(cat local/in/data.txt)\"",
@@ -36,8 +35,7 @@ import Testing
   }
 
   @Test func aStoppedJobIsStartedAgainAsItWas() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       let job = shellJob("again", script: "exec sleep 100000")
       try await agent.submit("again", job)
       let first = try await agent.allocation(of: "again", being: "running")
@@ -50,8 +48,7 @@ import Testing
   }
 
   @Test func aPeriodicJobRunsAtItsTimesAndWhenForced() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.submit(
         "tick", Self.batch("tick", "periodic {\n crons = [\"*/2 * * * * * *\"]\n}", script: "echo tick"))
       try await until("two launches have run") {
@@ -69,8 +66,7 @@ import Testing
   }
 
   @Test func scalingChangesWhatRuns() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.submit(
         "web",
         shellJob(
@@ -102,8 +98,7 @@ import Testing
 
   /// The successor of a system job's allocation is found though nothing links the two; a sysbatch job's would have none.
   @Test func systemJobsCanBeRescheduledAndSysbatchJobsAreLeftAlone() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       for type in ["system", "sysbatch"] {
         try await agent.submit(type, shellJob(type, type: type, script: "exec sleep 86400"))
       }

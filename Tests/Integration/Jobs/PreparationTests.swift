@@ -4,15 +4,14 @@ import Linux
 import Testing
 
 /// What is done for a task before it starts: artifacts and templates.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct PreparationTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40)), .sharesAgent) struct PreparationTests {
   private static let once =
     "restart {\n attempts = 0\n mode = \"fail\"\n}\nreschedule {\n attempts = 0\n unlimited = false\n}"
 
   @Test func artifactsAreThereBeforeTheTaskStarts() async throws {
-    try await Scratch.with { scratch in
+    try await Agent.withShared { scratch, agent in
       let server = try FileServer(
         scratch, ["/tool": Array("#!/bin/sh\necho tool $1\n".utf8), "/data.txt": Array("data\n".utf8)])
-      let agent = try await Agent.development(scratch)
       try await agent.submit(
         "fetch",
         shellJob(
@@ -43,9 +42,8 @@ import Testing
   }
 
   @Test func anArtifactMayBeLargerThanTheAllocationsDisk() async throws {
-    try await Scratch.with { scratch in
+    try await Agent.withShared { scratch, agent in
       let server = try FileServer(scratch, ["/large": [UInt8](repeating: 1, count: 12 << 20)])
-      let agent = try await Agent.development(scratch)
       let task = "logs {\n max_files = 1\n max_file_size = 1\n}\nartifact {\n source = \"\(server.address)/large\"\n}"
       try await agent.submit(
         "large",
@@ -82,9 +80,8 @@ import Testing
   }
 
   @Test func failedDownloadsFollowTheRestartPolicyAndAreNamed() async throws {
-    try await Scratch.with { scratch in
+    try await Agent.withShared { scratch, agent in
       let server = try FileServer(scratch, ["/tool": Array("tool\n".utf8)])
-      let agent = try await Agent.development(scratch)
       func run(_ name: String, _ artifact: String, restarts: Int) async throws -> Allocation {
         try await agent.submit(
           name,
@@ -119,9 +116,8 @@ import Testing
   }
 
   @Test func aDownloadThatIsNotWantedAnyMoreIsGivenUp() async throws {
-    try await Scratch.with { scratch in
+    try await Agent.withShared { scratch, agent in
       let server = try FileServer(scratch, [:])
-      let agent = try await Agent.development(scratch)
       try await agent.submit(
         "slow", shellJob("slow", script: "true", task: "artifact {\n source = \"\(server.address)/slow\"\n}"))
       let begun = try await agent.allocation(of: "slow", "the download has begun") {
@@ -140,8 +136,7 @@ import Testing
   }
 
   @Test func templatesAreRenderedWithTheTasksEnvironment() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.submit(
         "render",
         shellJob(
@@ -186,8 +181,7 @@ import Testing
 
   /// A template waits for a variable, and is rendered again when the variable changes.
   @Test func templatesFollowTheVariables() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.submit(
         "reader",
         shellJob(
@@ -316,8 +310,7 @@ import Testing
 
   /// The usual way to bring a script along: a template without `perms`, which the task runs.
   @Test func aRenderedScriptRunsAndKnowsTheNode() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       for (name, driver, command) in [
         ("isolated", "exec", "${NOMAD_TASK_DIR}/run.sh"), ("short", "exec", "run.sh"),
         ("raw", "raw_exec", "${NOMAD_TASK_DIR}/run.sh"), ("relative", "raw_exec", "local/run.sh"),
@@ -358,8 +351,7 @@ import Testing
   }
 
   @Test func whatATemplateCannotHaveFailsTheTaskByName() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       let large = String(repeating: "x", count: 2000)
       for (name, template, place, words) in [
         ("syntax", "data = \"{{ if }}\"", "local", "failed: template \"local/x\", line 1, column 7: expected a value"),
@@ -384,8 +376,7 @@ import Testing
   }
 
   @Test func aChangedSourceIsRenderedAgainAndToldToTheTask() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       func job(_ name: String, _ change: String) -> String {
         shellJob(
           name,

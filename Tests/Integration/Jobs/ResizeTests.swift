@@ -1,10 +1,9 @@
 import Codec
 import Testing
 
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(15))) struct ResizeTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(15)), .sharesAgent) struct ResizeTests {
   @Test func aTaskKeepsItsProcessUnlessItUsesMoreThanTheNewLimit() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       func run(memory: Int) async throws -> Allocation {
         let text = shellJob(
           "web", script: "exec sleep 86400", group: "update {\n min_healthy_time = \"1ms\"\n}",
@@ -29,8 +28,7 @@ import Testing
   }
 
   @Test func theNextStartFindsTheNewSizeInItsTemplates() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       func submit(memory: Int) async throws {
         let template = "template {\n destination = \"local/size\"\n data = \"{{ env `NOMAD_MEMORY_LIMIT` }} \"\n}"
         let text = shellJob(

@@ -4,7 +4,7 @@ import Linux
 import Testing
 
 /// Services that the servers keep, their checks, and what deployments and templates make of both.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(20))) struct ServiceTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(20)), .sharesAgent) struct ServiceTests {
   /// A web server that is well as long as the file `local/ill` is not there.
   /// - Parameters:
   ///   - check: more of the check, in HCL.
@@ -128,8 +128,7 @@ import Testing
 
   /// The new version runs and answers, but not well: the deployment fails and the old version is back.
   @Test func aVersionWhoseCheckFailsIsRevertedByItself() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       let update = "auto_revert = true"
       let first = try await agent.succeeds(
         "job", "run", try scratch.write("web.nomad.hcl", Self.job(update: update)))
@@ -154,8 +153,7 @@ import Testing
   }
 
   @Test func checkRestartStartsAnIllTaskAgain() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       let restart = "check_restart {\n limit = 2\n grace = \"10s\"\n }"
       let run = try await agent.succeeds(
         "job", "run", try scratch.write("web.nomad.hcl", Self.job(check: restart)))
@@ -170,8 +168,7 @@ import Testing
   }
 
   @Test func templatesFollowTheServices() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.submit(
         "balancer",
         shellJob(

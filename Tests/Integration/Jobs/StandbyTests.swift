@@ -28,7 +28,7 @@ extension Agent {
 }
 
 /// Replacements are prepared before anything is stopped.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(15))) struct StandbyTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(15)), .sharesAgent) struct StandbyTests {
   private func job(_ task: String, group: String = "", deadline: String = "2m") -> String {
     shellJob(
       "web", script: "cat local/page >> local/history; exec sleep 86400",
@@ -83,8 +83,8 @@ extension Agent {
   }
 
   @Test func aMistakeFailsTheDeploymentAndStopsNothing() async throws {
-    try await Scratch.with { scratch in
-      let (files, agent) = (try FileServer(scratch, [:]), try await Agent.development(scratch))
+    try await Agent.withShared { scratch, agent in
+      let files = try FileServer(scratch, [:])
       func run(_ text: String) async throws -> Outcome {
         try await agent.serai("job", "run", try scratch.write("web.hcl", text))
       }
@@ -110,8 +110,7 @@ extension Agent {
   }
 
   @Test(arguments: ["exec", "raw_exec"]) func whatCannotBeExecutedStopsNothing(driver: String) async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       func run(_ command: String, firstLine: String = "#!/bin/sh", task: String = "") async throws -> Outcome {
         let text = """
           job "web" {
@@ -151,8 +150,7 @@ extension Agent {
   }
 
   @Test func whatAPrestartTaskMaySupplyIsDeferredUnlessTheJobSaysOtherwise() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       func file(_ release: Int, mode: String = "auto") throws -> String {
         let text = """
           job "web" {
@@ -197,8 +195,7 @@ extension Agent {
   }
 
   @Test func aRestartThatCannotBePreparedIsGivenUp() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       try await agent.succeeds("var", "put", "nomad/jobs/web", "v=1")
       let text = job(template("{{ with nomadVar `nomad/jobs/web` }}{{ parseInt .v.Value }}{{ end }}"))
       try await agent.succeeds("job", "run", try scratch.write("web.hcl", text))

@@ -5,7 +5,7 @@ import Linux
 import Testing
 
 /// What a job's `config` block changes for a running task, and what users are told.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct TaskOptionsTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40)), .sharesAgent) struct TaskOptionsTests {
   private static let once =
     "restart {\n attempts = 0\n mode = \"fail\"\n}\nreschedule {\n attempts = 0\n unlimited = false\n}"
 
@@ -100,8 +100,7 @@ import Testing
   }
 
   @Test func mistakesInTheConfigBlockAreShownAtTheirLine() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       let file = try scratch.write(
         "typo.nomad.hcl", job("typo", script: "true", config: "readonly_rot = true\n mount {\n target = \"/x\"\n}"))
       let refused = try await agent.serai("job", "validate", file)
@@ -117,8 +116,7 @@ import Testing
   }
 
   @Test func aHardLimitHoldsBackATaskThatIsBusy() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.submit(
         "busy", job("busy", script: "while :; do :; done", config: "cpu_hard_limit = true"))
       let allocation = try await agent.allocation(of: "busy", being: "running")
@@ -131,8 +129,7 @@ import Testing
   }
 
   @Test func withoutANetworkThereIsLoopbackAlone() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.submit(
         "alone",
         job(
@@ -144,8 +141,7 @@ import Testing
   }
 
   @Test func tasksOfAGroupWithoutANetworkShareTheLoopbackInterface() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       func task(_ name: String, _ code: String, _ more: String = "") -> String {
         """
         task "\(name)" {
@@ -293,8 +289,7 @@ import Testing
   }
 
   @Test func endsAreReportedWithTheirCause() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       func terminated(_ name: String, _ text: String, _ job: String) async throws {
         try await agent.submit(name, job)
         let failed = try await agent.allocation(of: name, being: "failed")
@@ -326,8 +321,7 @@ import Testing
   }
 
   @Test func tasksOfAGroupFollowTheirLifecycle() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       func task(_ name: String, _ script: String, _ more: String) -> String {
         """
         task "\(name)" {

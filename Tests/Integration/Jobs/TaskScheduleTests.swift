@@ -4,14 +4,13 @@ import Linux
 import Testing
 
 /// `schedule`, `alloc pause` and `max_run_duration`.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(10))) struct TaskScheduleTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(10)), .sharesAgent) struct TaskScheduleTests {
   private func schedule(_ start: String, zone: String = "UTC") -> String {
     "schedule {\n cron {\n start = \"\(start)\"\n end = \"0 0\"\n timezone = \"\(zone)\"\n}\n}"
   }
 
   @Test func aScheduleHoldsATaskUntilItOpensOrAUserOverridesIt() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       func submit(_ name: String, _ schedule: String) async throws {
         try await agent.submit(name, shellJob(name, script: "exec sleep 600", driver: "raw_exec", task: schedule))
       }
@@ -47,8 +46,7 @@ import Testing
   }
 
   @Test(arguments: ["batch", "sysbatch"]) func maxRunDurationEndsAnAllocationForGood(_ type: String) async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       let job = shellJob(
         "slow", type: type, script: "exec sleep 600", driver: "raw_exec", group: "max_run_duration = \"1s\"")
       try await agent.submit("slow", job)

@@ -4,7 +4,7 @@ import Linux
 import Testing
 
 /// When templates are rendered again, and what `${…}` stands for.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(10))) struct TemplateBehaviourTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(10)), .sharesAgent) struct TemplateBehaviourTests {
   private func template(_ file: String, _ data: String, _ more: String = "") -> String {
     "template {\n destination = \"local/\(file)\"\n data = <<EOT\n\(data)\nEOT\n\(more)\n}\n"
   }
@@ -14,8 +14,7 @@ import Testing
   }
 
   @Test func oneChangeWritesAllFilesBeforeOneSignalAndOneScript() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.succeeds("var", "put", "pair", "v=1")
       let value = "{{ with nomadVar `pair` }}{{ .v }}{{ .absent }}{{ end }}"
       let signal = "change_mode = \"signal\"\n splay = \"500ms\""
@@ -49,8 +48,7 @@ import Testing
   }
 
   @Test func aRestartRendersAnewOnlyWithRenderTemplates() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       for renders in [false, true] {
         let job = shellJob(
           "again-\(renders)", type: "batch",
@@ -87,8 +85,7 @@ import Testing
   }
 
   @Test func servicesSeeTemplateVariablesAndAreSelectedByTag() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       let services = [("1", "${COLOUR}"), ("2", "green")].map { port, tag in
         "service {\n provider = \"nomad\"\n name = \"${NAME}\"\n port = \"\(port)\"\n tags = [\"z\", \"\(tag)\"]\n}\n"
       }
@@ -111,8 +108,7 @@ import Testing
   }
 
   @Test func optionalMetaIsEmptyAndUnknownVariablesAreWarnedOf() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       let job = shellJob(
         "names", type: "batch", script: "echo \"$A\" $${NOMAD_X:-d}", driver: "raw_exec",
         group: "network {\n port \"my-http\" {}\n}",

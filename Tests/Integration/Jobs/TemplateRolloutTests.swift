@@ -2,7 +2,7 @@ import Codec
 import Testing
 
 /// Allocations take turns to restart with changed templates.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(15))) struct TemplateRolloutTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(15)), .sharesAgent) struct TemplateRolloutTests {
   /// Each start adds a line with the variable and the number of `peer` services. A value with "bad" makes it exit.
   private func begin(_ agent: Agent, count: Int, update: String) async throws {
     try await set("one", agent)
@@ -111,8 +111,7 @@ import Testing
   }
 
   @Test func withoutAutoRevertANewValueBringsTheFailedOneBackAndACommandLetsABadOneThrough() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await begin(agent, count: 2, update: "")
       try await agent.shows("successful", in: "job", "status", "web")
       try #require(try await agent.serai("job", "promote", "-templates", "web").code == 1)
@@ -133,8 +132,7 @@ import Testing
   }
 
   @Test func aSingleInstanceRecoversFromAFileThatCannotBeParsed() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await set("one", agent)
       let template =
         "template {\n destination = \"local/e\"\n env = true\n splay = \"0s\"\n data = \"V={{ with nomadVar `nomad/jobs/web` }}{{ .v }}{{ end }}\"\n}"

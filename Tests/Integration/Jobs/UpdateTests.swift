@@ -4,7 +4,7 @@ import Linux
 import Testing
 
 /// Jobs that change while they run.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct UpdateTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40)), .sharesAgent) struct UpdateTests {
   private static func job(count: Int = 1, text: String = "one", meta: String = "a") -> String {
     shellJob(
       "web", script: "echo \"text \(text)\"; exec sleep 86400",
@@ -26,8 +26,7 @@ import Testing
   }
 
   @Test func countGoesUpAndDown() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       func run(_ count: Int) async throws {
         let file = try scratch.write("web.nomad.hcl", Self.job(count: count))
         try await agent.succeeds("job", "run", file)
@@ -50,8 +49,7 @@ import Testing
   }
 
   @Test func newCommandReplacesAllocationsOneByOne() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { scratch, agent in
       try await agent.succeeds("job", "run", try scratch.write("web.nomad.hcl", Self.job(count: 2)))
       try await until("two run") { try await running(agent).count == 2 }
       let old = Set(try await running(agent).map(\.id))
@@ -79,8 +77,7 @@ import Testing
   }
 
   @Test func stoppedAllocationIsReplacedAndRestartedOneIsNot() async throws {
-    try await Scratch.with { scratch in
-      let agent = try await Agent.development(scratch)
+    try await Agent.withShared { _, agent in
       try await agent.submit("web", Self.job())
       let first = try await agent.allocation(of: "web", being: "running")
       try await agent.succeeds("alloc", "restart", first.short)

@@ -12,7 +12,7 @@ final class Scratch: Sendable {
   let http = HTTPClient()
   private let cleanUps = Mutex<[@Sendable () async throws -> Void]>([])
 
-  private init() throws {
+  init() throws {
     folder = try TemporaryFolder.makePath("it", in: "/var/tmp", permissions: 0o755)
     name = String(folder.trimmingPrefix("/var/tmp/"))
   }
@@ -23,21 +23,42 @@ final class Scratch: Sendable {
   static func with(_ body: (Scratch) async throws -> Void) async throws {
     await Turns.shared.take()
     defer { Turns.shared.giveBack() }
+    // The test's own agents expect to be alone in their network namespace.
+    await SharedAgent.ofSuite?.stop()
+
     let scratch = try Scratch()
+    try await scratch.cleaningUpOnError { try await body(scratch) }
+    await scratch.cleanUp()
+  }
+
+  /// If `body` throws, keeps what the agents have logged and cleans up.
+  func cleaningUpOnError<Value>(_ body: () async throws -> Value) async throws -> Value {
     do {
-      try await body(scratch)
+      return try await body()
     } catch {
-      scratch.keepLogs()
-      await scratch.cleanUp()
+      keepLogs()
+      await cleanUp()
       throw error
     }
-    await scratch.cleanUp()
+  }
+
+  /// Runs `body`, then undoes what it has registered and removes the files that it has added to the folder.
+  func undoingAfterwards(_ body: () async throws -> Void) async throws {
+    let earlierCleanUps: Int = cleanUps.withLock { $0.count }
+    let earlierFiles: [String] = try fileNames(in: folder)
+    try await body()
+
+    while let work = cleanUps.withLock({ $0.count > earlierCleanUps ? $0.popLast() : nil }) { try await work() }
+    for file in try fileNames(in: folder) where !earlierFiles.contains(file) {
+      try Files.removeTree("\(folder)/\(file)")
+    }
   }
 
   /// Registers what undoes something that the test made.
   func atEnd(_ work: @escaping @Sendable () async throws -> Void) { cleanUps.withLock { $0.append(work) } }
 
-  private func cleanUp() async {
+  /// Undoes all that was registered, and removes the control groups and the folder.
+  func cleanUp() async {
     while let work = cleanUps.withLock({ $0.popLast() }) {
       do { try await work() } catch { Issue.record("clean up: \(error)") }
     }
