@@ -1,6 +1,7 @@
 import Codec
 import HTTP
 import Linux
+import Model
 import Testing
 
 @testable import Server
