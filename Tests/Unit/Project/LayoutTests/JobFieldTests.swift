@@ -28,7 +28,7 @@ import Testing
         + "MultiregionOverridden.meta MultiregionRegion.count MultiregionRegion.datacenters MultiregionRegion.nodePool "
         + "MultiregionRegion.meta", "read through Job.regional and Job.withoutRegionalValues"
     ),
-    ("PeriodicConfig.enabled", "read through Job.isPeriodic"),
+    ("PeriodicConfig.enabled PeriodicConfig.specs", "read through Job.isPeriodic and PeriodicConfig.schedule"),
     ("MigrateStrategy.overlap", "read through Job.allowsOverlap"),
     ("EphemeralDisk.required", "read through TaskGroup.requiresData"),
     ("Checkpoint.attempts", "read through CheckpointRule.attempts"),
