@@ -335,9 +335,8 @@ let modules: [Target] = [
   module(
     "Interface/CommandLine",
     [
-      "ACL", "Artifact", "Async", "BaseEncoding", "CCommit", "Codec", "ConsulAPI", "Drivers", "Explain",
-      "FilterExpression", "HCL", "HTTP", "Images", "Jobspec", "Linux", "LocalPeers", "Log", "Model", "Net", "Server",
-      "TLS", "TemplateEngine", "VaultAPI",
+      "ACL", "Artifact", "Async", "BaseEncoding", "CCommit", "Codec", "ConsulAPI", "Cron", "FilterExpression", "HCL",
+      "HTTP", "Images", "Jobspec", "Linux", "LocalPeers", "Log", "Model", "Net", "TLS", "TemplateEngine", "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),
@@ -357,7 +356,7 @@ let orderedByUse: [LinkerSetting] = [
 ]
 
 let executables: [Target] = [
-  program("serai", ["Agent", "CJemalloc", "CommandLine"], linker: orderedByUse),
+  program("serai", ["Agent", "CJemalloc", "Codec", "CommandLine", "Drivers", "Model", "Server"], linker: orderedByUse),
   program("serai-device-nvidia", ["NVIDIA"]),
   program("serai-proxy", ["Proxy"]),
   program("serai-supervisor", ["Supervisor"], linker: staticInRelease),
@@ -431,14 +430,14 @@ let testTargets: [Target] = [
   tests(
     "Languages/TemplateEngineTests", ["Codec", "TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles"]),
 
-  tests("Core/RaftTests", ["Linux", "Promises", "Raft", "Simulation", "TestKit"]),
+  tests("Core/RaftTests", ["Linux", "Raft", "TestKit"]),
   tests(
     "Core/ReplicaTests",
     ["Codec", "Explain", "Model", "PlanValidation", "Raft", "Replica", "Scheduler", "State", "TestJobfiles", "TestKit"]),
   tests("Core/NotifierTests", ["Codec", "Notifier", "TestKit"]),
   tests("Core/GossipTests", ["Gossip", "TestKit"]),
   tests("Core/ACLTests", ["ACL", "Model"]),
-  tests("Core/AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "Simulation", "State", "TestJobfiles"]),
+  tests("Core/AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "State", "TestJobfiles"]),
   tests("Core/StateTests", ["Codec", "Model", "State", "TestKit"]),
   tests("Core/ModelTests", ["Codec", "Model", "TestKit"]),
   tests(
@@ -474,7 +473,7 @@ let testTargets: [Target] = [
   tests(
     "Node/Allocations/WorkloadTests",
     ["Codec", "Drivers", "Isolation", "Linux", "Model", "Supervisor", "TestKit", "Workload"]),
-  tests("Node/Allocations/LifecycleTests", ["Codec", "Drivers", "Lifecycle", "Model", "TestJobfiles"]),
+  tests("Node/Allocations/LifecycleTests", ["Codec", "DriverValues", "Lifecycle", "Model", "TestJobfiles"]),
   tests("Node/Allocations/RunnerTests", ["Codec", "Linux", "Model", "Runner", "Storage", "TestKit"]),
   tests(
     "Node/Allocations/TemplatesTests",
@@ -556,6 +555,7 @@ let testTargets: [Target] = [
   tests(
     "SupervisorTests", ["Async", "Isolation", "IsolationAttempts", "Linux", "Supervisor", "TestKit"],
     path: "Tests/Isolation/SupervisorTests"),
+  tests("SimulatorTests", ["Linux", "Promises", "Simulation", "TestKit"], path: "Tests/Simulation/SimulatorTests"),
   tests(
     "OracleTests",
     [
@@ -591,8 +591,9 @@ func targets(neededBy roots: [String], among all: [Target], orUsed used: [String
 }
 
 // SwiftPM compiles a target again only when a direct dependency has changed, but the layout of a struct also comes from those
-// below. So it is told of them all.
-let importedTargets: [[Target]] = allTargets.map { targets(neededBy: [$0.name], among: allTargets, orUsed: [:]) }
+// below. So it is told of them all. `make check` reads these lists from `swift package dump-package`, with `usedByTests` added.
+let alsoListed: [String: [String]] = Context.environment["SERAI_LIST_USED"] == nil ? [:] : usedByTests
+let importedTargets: [[Target]] = allTargets.map { targets(neededBy: [$0.name], among: allTargets, orUsed: alsoListed) }
 for (target, imported) in zip(allTargets, importedTargets) where !target.dependencies.isEmpty {
   target.dependencies = imported.filter { $0 !== target }.map { .init(stringLiteral: $0.name) }
 }

@@ -85,5 +85,5 @@ if let status = AgentCommand.runChild(arguments: arguments()) { exit(status) }
 
 exit(
   CommandLineTool.run(
-    arguments: arguments(), environment: environment(),
-    externalCommands: [agent, configValidate, clientState, doctor] + SetupCommands.all))
+    arguments: arguments(), environment: environment(), offline: AgentTools(),
+    externalCommands: [agent, configValidate, clientState, doctor]))

@@ -103,10 +103,10 @@ public enum JoinCommands {
   }
 
   /// Makes this machine a server or a client of the token's cluster.
-  public static func join(_ flags: [String: [String]]) -> Int32 {
+  /// - Parameter argument: the token, or "-" for standard input.
+  public static func join(_ argument: String, _ flags: [String: [String]]) -> Int32 {
     printing {
-      let words = flags[""] ?? []
-      let text = words == ["-"] ? try standardInput() : words.joined()
+      let text = argument == "-" ? try standardInput() : argument
       guard let token = JoinToken(text), token.role != .pass else {
         throw ConfigurationError(
           "this is not a whole join token: copy the line that `serai setup token` prints on a server")
