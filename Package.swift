@@ -532,8 +532,8 @@ let testTargets: [Target] = [
   tests(
     "Interface/AgentTests",
     [
-      "Agent", "ClientConfig", "Codec", "ConsulAPI", "HCL", "HTTP", "Linux", "Log", "Model", "Server", "TLS",
-      "Telemetry", "TestKit", "VaultAPI",
+      "Agent", "ClientConfig", "ClusterTrust", "Codec", "ConsulAPI", "Doctor", "HCL", "HTTP", "Linux", "Log",
+      "Membership", "Model", "Server", "TLS", "Telemetry", "TestKit", "VaultAPI",
     ]),
 
   tests("Project/LayoutTests", ["Linux", "TestKit"]),

@@ -16,9 +16,6 @@ public enum Operators {
     return hasAccount && !process.belongsToTask
   }
 
-  /// The same for the other end of a Unix socket that has just been connected or accepted.
-  public static func includes(peerOf socket: Int32) -> Bool { LocalProcess(peerOf: socket).map(includes) ?? false }
-
   private static let users: Set<UInt32> = {
     let sudoUser = getenv("SUDO_UID").flatMap { UInt32(String(cString: $0)) }
     return [0, geteuid(), sudoUser ?? 0]

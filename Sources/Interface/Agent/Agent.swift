@@ -118,7 +118,6 @@ final class Agent: Sendable {
       let membership = try await startMembership(server, endpoint, identity, paths.directory.serverPath, rpcPort)
       parts.withLock { $0.membership = membership }
       publishTags()
-      if let gate { parts.withLock { $0.joining.append(Task { await gate.watchTags(publishTags) }) } }
       let autoscaler: AutoscalerService? = try await AutoscalerService.start(
         configuration.server.autoscaler, server: server, logger: logger.named("autoscaler"))
       parts.withLock { $0.autoscaler = autoscaler }
@@ -126,7 +125,10 @@ final class Agent: Sendable {
       parts.withLock { $0.notifications = notifications }
       await notifications.start()
     }
-    let http = try makeHTTPServer()
+    let gate = parts.withLock { $0.server }?.configuration.gate
+    let firstCA = gate?.ca
+    let security = try settings.httpSecurity(ca: firstCA)
+    let http = try makeHTTPServer(security)
     let addresses = try http.start()
     parts.withLock { $0.http = http }
     let httpPort: UInt16 = addresses.lazy.compactMap { if case .tcp(_, let port) = $0 { port } else { nil } }.first ?? 0
@@ -155,10 +157,11 @@ final class Agent: Sendable {
         tokenCacheLifetime: configuration.acl.cacheLifetime, audit: audit))
     let telemetry = try AgentTelemetry(settings, api: api, http: http, logger: logger.named("telemetry"))
     parts.withLock { ($0.api, $0.telemetry) = (api, telemetry) }
-    if let consulAPI = try settings.consulAPIServer(serving: api) {
+    if let consulAPI = try settings.consulAPIServer(serving: api, security: security) {
       for address in try consulAPI.start() { logger.info("serving the Consul API", ["address": "\(address)"]) }
       parts.withLock { $0.consulAPI = consulAPI }
     }
+    if let gate { parts.withLock { $0.joining.append(Task { await followCA(of: gate, from: firstCA) }) } }
     if let membership { try await join(membership) }
     let consul = try ConsulPresence(
       settings, ports: ConsulPresence.Ports(http: httpPort, rpc: rpcPort), server: server, membership: membership,
@@ -228,11 +231,11 @@ final class Agent: Sendable {
       })
   }
 
-  private func makeHTTPServer() throws -> HTTPServer {
+  private func makeHTTPServer(_ security: HTTPServerSecurity?) throws -> HTTPServer {
     let port = UInt16(clamping: settings.configuration.ports.http)
     var configuration = HTTPServerConfiguration(addresses: settings.httpHosts.map { .tcp(host: $0, port: port) })
     configuration.maxConnectionsPerClient = settings.configuration.limits.httpMaxConnsPerClient
-    configuration.security = try TLSFiles(settings.configuration)?.http()
+    configuration.security = security
     configuration.largeBodies = HTTPOverRPC.largeBodies
     configuration.makePeer = OperatorCheck.overTCP
     configuration.onRefusedBody = { [weak self] head, answer in
@@ -341,6 +344,29 @@ final class Agent: Sendable {
   private func publishTags() {
     let (server, membership) = parts.withLock { ($0.server, $0.membership) }
     membership?.addTags(certificates.published.tags.merging(server?.configuration.gate?.tags ?? [:]) { $1 })
+  }
+
+  /// Keeps the gossip tags and the HTTPS certificate in step with the cluster's CA, until the task is cancelled.
+  private func followCA(of gate: ServerGate, from first: ClusterCA?) async {
+    var signer = first
+    while !Task.isCancelled {
+      let mark = gate.changes.mark
+      publishTags()
+      if settings.configuration.tls.usesClusterCA, gate.ca != signer {
+        signer = gate.ca
+        do {
+          if let security = try settings.httpSecurity(ca: signer) { try replaceHTTPSecurity(security) }
+        } catch {
+          logger.error("failed to sign the HTTPS certificate with the new CA: restart the agent", ["error": "\(error)"])
+        }
+      }
+      _ = await gate.changes.wait(after: mark)
+    }
+  }
+
+  private func replaceHTTPSecurity(_ security: HTTPServerSecurity) throws(ConfigurationError) {
+    let servers = parts.withLock { [$0.http, $0.consulAPI] }
+    try ConfigurationError.wrapping("tls") { for server in servers { try server?.replaceSecurity(security) } }
   }
 
   /// Joins as configured: at once where that is a condition for starting, else in the background until it works.
@@ -452,14 +478,11 @@ final class Agent: Sendable {
     if running.client != nil { try ConfigurationCheck.host(configuration.client) }
     if settings.configuration.tls.enableRPC != configuration.tls.enableRPC
       || settings.configuration.tls.enableHTTP != configuration.tls.enableHTTP
+      || settings.configuration.tls.usesClusterCA != configuration.tls.usesClusterCA
     {
       logger.warn("enabling or disabling TLS requires a restart; the TLS configuration is unchanged")
     } else {
-      if let http {
-        try ConfigurationError.wrapping("tls") {
-          for server in [running.http, running.consulAPI] { try server?.replaceSecurity(http) }
-        }
-      }
+      if let http { try replaceHTTPSecurity(http) }
       if let rpc { running.endpoint?.security = rpc }
       if let files { certificates.watch(files.contents) }
       publishTags()
@@ -490,7 +513,8 @@ extension Settings {
   func webUI(verifiesClients: Bool) -> WebUI {
     WebUI(
       configuration.ui, files: getenv("SERAI_UI_DIR").map { .directory(String(cString: $0)) } ?? .embedded,
-      region: configuration.region, enforcesACLs: configuration.acl.enabled != false, verifiesClients: verifiesClients)
+      region: configuration.region, enforcesACLs: configuration.acl.enabled != false, verifiesClients: verifiesClients,
+      hasTLS: configuration.tls.enableHTTP)
   }
 }
 

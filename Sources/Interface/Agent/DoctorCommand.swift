@@ -1,3 +1,4 @@
+internal import ClusterTrust
 internal import Codec
 internal import Doctor
 internal import Glibc
@@ -40,8 +41,8 @@ public struct DoctorCommand {
       (configuration, source) = (running.configuration, .ok("configuration", "that of the running agent"))
     }
     let installation: Installation = Self.installation(configuration)
-    let exposures: [Finding] = Settings(configuration, isDevelopment: false, version: SeraiVersion.text).exposures
-    let access: [Finding] = source.severity == .ok ? exposures : []
+    let settings = Settings(configuration, isDevelopment: false, version: SeraiVersion.text)
+    let access: [Finding] = source.severity == .ok ? settings.exposures + settings.openDoors() : []
     let report = Report(
       [source] + access + installation.findings() + certificates(configuration, try? agent.get())
         + leader(configuration, try? agent.get())
@@ -51,9 +52,10 @@ public struct DoctorCommand {
     return report.hasFault ? 1 : 0
   }
 
-  /// Tries the address that was named, or without TLS the default, and then the one in this host's configuration.
+  /// Tries the address that was named, or without TLS files the default, and then the one in this host's configuration.
   private func localAgent(configuredAs configuration: AgentConfiguration?) throws -> LocalAgent {
-    var ways: [[String: String]] = flags["address"] == nil && configuration?.tls.enableHTTP == true ? [] : [[:]]
+    let needsFiles: Bool = configuration.map { $0.tls.enableHTTP && !$0.tls.usesClusterCA } ?? false
+    var ways: [[String: String]] = flags["address"] == nil && needsFiles ? [] : [[:]]
     if let configuration, Installation.isAgentRunning(in: configuration.dataDir) {
       ways.append(Self.way(to: configuration))
     } else if flags["config"] != nil {
@@ -101,6 +103,11 @@ public struct DoctorCommand {
       "address": (tls.enableHTTP ? "https://" : "http://") + hostPort(host, configuration.ports.http)
     ]
     guard tls.enableHTTP else { return flags }
+    if tls.usesClusterCA {
+      flags["ca-cert"] = TrustFiles(folder: configuration.dataDir + "/server").certificatePath
+      flags["tls-server-name"] = "localhost"
+      return flags
+    }
     (flags["ca-cert"], flags["client-cert"], flags["client-key"]) = (tls.caFile, tls.certFile, tls.keyFile)
     // The certificate need not be for the address that it is reached at from here.
     flags["tls-server-name"] = (try? TLSFiles(configuration))?.contents.chain[0].dnsNames.first ?? ""

@@ -13,12 +13,12 @@ struct TLSFiles {
   private let key: [UInt8]
   private let protocols: TLSProtocols
 
-  /// Nil when neither RPC nor HTTP is protected.
+  /// Nil when neither RPC nor HTTP is protected by files.
   /// - Throws: `ConfigurationError` naming the file that can't be used.
   init?(_ configuration: AgentConfiguration) throws(ConfigurationError) {
     section = configuration.tls
     region = configuration.region
-    guard section.enableRPC || section.enableHTTP else { return nil }
+    guard section.enableRPC || section.enableHTTP, !section.usesClusterCA else { return nil }
     authority = try Self.read(section.caFile, "ca_file")
     certificate = try Self.read(section.certFile, "cert_file")
     key = try Self.read(section.keyFile, "key_file")

@@ -97,7 +97,9 @@ enum CommandRegistry {
     Group(firstWords: ["apply"]) { [applyFolder] },
     Group(firstWords: ["operator"]) { [operatorNotifyTest] },
     Group(firstWords: ["image"]) { imageCommands },
-    Group(firstWords: ["setup"]) { [setupCluster, setupAdd, setupRemove, setupFound, setupToken, setupJoin, setupRevoke] },
+    Group(firstWords: ["setup"]) {
+      [setupCluster, setupAdd, setupRemove, setupFound, setupToken, setupJoin, setupRevoke]
+    },
     Group(firstWords: ["check", "monitor", "fmt", "status", "ui", "version", "completion"]) {
       [check, monitor, monitorExport, format, status, openUI, version, completion]
     },

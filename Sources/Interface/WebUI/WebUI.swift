@@ -14,7 +14,8 @@ public struct WebUI: Sendable {
   /// The UI of an agent.
   /// - Parameter verifiesClients: whether the HTTP port asks for a client certificate.
   public init(
-    _ configuration: UIConfiguration, files: UIFiles, region: String, enforcesACLs: Bool, verifiesClients: Bool = false
+    _ configuration: UIConfiguration, files: UIFiles, region: String, enforcesACLs: Bool, verifiesClients: Bool = false,
+    hasTLS: Bool = false
   ) {
     self.configuration = configuration
     self.files = files
@@ -25,7 +26,7 @@ public struct WebUI: Sendable {
     let shown: JSONValue = [
       "Region": .string(region), "ACLEnabled": .bool(enforcesACLs), "ShowCLIHints": .bool(configuration.showsCLIHints),
       "Label": label, "ConsulURL": .string(configuration.consul.url), "VaultURL": .string(configuration.vault.url),
-      "VerifiesClients": .bool(verifiesClients),
+      "VerifiesClients": .bool(verifiesClients), "HasTLS": .bool(hasTLS),
     ]
     settings = JSON.text(shown, pretty: false)
   }

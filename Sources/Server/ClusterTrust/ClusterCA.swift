@@ -1,10 +1,10 @@
 internal import BaseEncoding
 internal import Digests
 internal import Linux
-internal import TLS
+public import TLS
 public import Transport
 
-/// The certificate authority that servers manage by themselves, for RPC.
+/// The certificate authority that servers manage by themselves, for RPC and HTTPS.
 ///
 /// It is nothing but a private key, which every server has. Certificates are made from it in memory when they are needed. They
 /// never expire: whoever has a server's certificate also has this key, so an expiry would protect nothing, and a wrong clock
@@ -51,6 +51,16 @@ public struct ClusterCA: Sendable, Equatable {
     security.serverName = name
     security.requiresCertificate = false
     return security
+  }
+
+  /// A new certificate for a server's HTTPS.
+  /// - Parameter addresses: IP addresses, as bytes.
+  public func httpsCertificate(names: [String], addresses: [[UInt8]]) throws -> CertificateAndKey {
+    var subject = Self.subject("Serai server")
+    subject.dnsNames = names
+    subject.addresses = addresses
+    return try CertificateAndKey.certify(
+      try KeyAlgorithm.ecdsa.generate(), as: subject, isAuthority: false, issuer: try signer())
   }
 
   /// The code that proves that a holder of this CA has written `message`.

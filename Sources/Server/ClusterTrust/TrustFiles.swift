@@ -6,6 +6,9 @@ public struct TrustFiles: Sendable {
   /// `<data_dir>/server`.
   public let folder: String
 
+  /// The CA's certificate, which the operator copies to callers of HTTPS. The server does not read it.
+  public var certificatePath: String { folder + "/ca.pem" }
+
   private var caPath: String { folder + "/ca.key" }
   private var previousCAPath: String { folder + "/previous-ca.key" }
   private var markerPath: String { folder + "/closed" }
@@ -22,6 +25,7 @@ public struct TrustFiles: Sendable {
   /// Makes `ca` the server's CA, and keeps the CA that it replaces.
   public func store(_ ca: ClusterCA) throws {
     if let old = try self.ca(), old != ca { try Files.replace(previousCAPath, with: old.key, durable: true) }
+    try Files.replace(certificatePath, with: try ca.certificate(), permissions: 0o644, durable: true)
     try Files.replace(caPath, with: ca.key, durable: true)
   }
 

@@ -46,6 +46,19 @@ import Testing
       try await first.waitForNodes(machines)
       #expect(!machines.contains { $0.log.contains("SECURITY") || $0.log.contains("not encrypted") })
 
+      // Another machine needs the exported CA and a token.
+      let secret = try await first.succeeds("acl", "token", "create", "-type", "management", "-t", "{{.SecretID}}")
+        .filter { !$0.isWhitespace }
+      let remote = ["node", "status", "-address", "https://\(machines[1].address):4646"]
+      let trust = ["-ca-cert", first.dataFolder + "/server/ca.pem"]
+      try await until("the second server takes the token") {
+        try await worker.serai(remote + trust + ["-token", secret]).output.contains(worker.name)
+      }
+      #expect(try await worker.serai(remote + trust).errors.contains("Permission denied"))
+      #expect(try await worker.serai(remote + ["-token", secret]).errors.contains("NOMAD_CACERT"))
+      try await first.succeeds("node", "status", "-token", secret)
+      #expect(try await !first.serai(["doctor", "-config", first.configurationFolder]).output.contains("anyone who"))
+
       // The worker's token named only the first server, and its pass names all.
       try await worker.start()
       try await worker.waitForLog(" registered")

@@ -89,9 +89,12 @@ final class JoiningMachine: Sendable {
     try await serai(["setup", command, "-config", configurationFolder, "-data-dir", dataFolder] + arguments)
   }
 
-  /// Runs `setup join` and starts the agent.
+  /// Runs `setup join` as the printed line does, and starts the agent.
   func join(_ token: String) async throws {
-    let outcome = try await setup("join", token)
+    let line = #"echo "$0" | "$1" setup join -config "$2" -data-dir "$3" -"#
+    let outcome = try await scratch.run(
+      "/usr/bin/nsenter",
+      enter + ["/bin/sh", "-c", line, token, try Programs.path("serai"), configurationFolder, dataFolder])
     try #require(outcome.code == 0, "\(outcome)")
     try await start()
   }
@@ -127,7 +130,6 @@ extension RPCConfiguration {
 extension Outcome {
   /// The tokens of the lines that `setup found` or `setup token` has printed.
   var joinTokens: [String] {
-    let start = "sudo serai setup join "
-    return output.split(separator: "\n").filter { $0.hasPrefix(start) }.map { String($0.dropFirst(start.count)) }
+    output.matches(of: #/echo (\S+) \| sudo serai setup join -/#).map { String($0.1) }
   }
 }

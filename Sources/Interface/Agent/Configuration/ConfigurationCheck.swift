@@ -35,7 +35,7 @@ enum ConfigurationCheck {
     if configuration.server.enabled { problems += configuration.server.autoscaler.problems }
     problems += NotifyConfiguration.problems(of: configuration.server.notify)
     problems += configuration.server.introduction.problems + configuration.audit.problems
-    problems += tlsProblems(configuration.tls) + unverifiedCallerProblems(configuration.tls, object)
+    problems += tlsProblems(configuration) + unverifiedCallerProblems(configuration.tls, object)
     problems += ConsulSection.problems(of: configuration.consuls)
     if configuration.client.enabled, let problem = configuration.client.networks.problem {
       problems.append("client: \(problem)")
@@ -153,7 +153,11 @@ enum ConfigurationCheck {
     guard problems.isEmpty else { throw ConfigurationError(problems.joined(separator: "; ")) }
   }
 
-  private static func tlsProblems(_ tls: TLSSection) -> [String] {
+  private static func tlsProblems(_ configuration: AgentConfiguration) -> [String] {
+    let tls = configuration.tls
+    // Only a server of a closed cluster has the CA's key.
+    if tls.usesClusterCA, configuration.server.enabled, !configuration.joinsOpenly { return [] }
+
     var problems: [String] = []
     if tls.enableHTTP || tls.enableRPC {
       for (name, path) in [("ca_file", tls.caFile), ("cert_file", tls.certFile), ("key_file", tls.keyFile)]

@@ -1,11 +1,13 @@
 internal import Doctor
 internal import Server
 
-extension Settings {
+extension AgentConfiguration {
   /// Whether the files ask for plain RPC, for machines that join without a token, and for a bootstrap by anybody.
-  var joinsOpenly: Bool {
-    configuration.acl.enabled == false || configuration.server.introduction.enforcement == "none"
-  }
+  var joinsOpenly: Bool { acl.enabled == false || server.introduction.enforcement == "none" }
+}
+
+extension Settings {
+  var joinsOpenly: Bool { configuration.joinsOpenly }
 
   /// What this agent lets strangers do, for the log, `doctor` and `config validate`.
   var exposures: [Finding] {
@@ -52,7 +54,7 @@ extension Settings {
       """
   }
 
-  private static func isLoopback(_ host: String) -> Bool {
+  static func isLoopback(_ host: String) -> Bool {
     let parts: [Substring] = host.split(separator: ".")
     return ["localhost", "::1", "[::1]"].contains(host) || parts.first == "127" && parts.allSatisfy { UInt8($0) != nil }
   }

@@ -1,5 +1,5 @@
-internal import Async
 internal import ClusterTrust
+internal import Doctor
 internal import Fingerprint
 internal import Glibc
 internal import Linux
@@ -40,18 +40,38 @@ extension Settings {
       }
     }
   }
+
+  /// What a server's files say about ways in that are still open, for `doctor`. Blocks.
+  func openDoors() -> [Finding] {
+    let folder = configuration.dataDir + "/server"
+    // The server has never run, or this user cannot look into its folder.
+    guard configuration.server.enabled, Files.exists(folder + "/node-id") else { return [] }
+
+    var found: [Finding] = []
+    if !configuration.tls.enableRPC, !joinsOpenly, !TrustFiles(folder: folder).isClosed {
+      found.append(
+        Finding(
+          .warning, "access",
+          "the cluster is still closing: anyone who can connect to the RPC port can act as a server",
+          fix:
+            "upgrade and start the servers that the agent's log names, or `serai server force-leave` those that are gone"
+        ))
+    }
+
+    // The agent reports a key ring that cannot be read.
+    let hasKey = !configuration.server.encryptKey.isEmpty || (try? PoolFiles(folder: folder).keys())?.isEmpty != true
+    if !hasKey, !Self.isLoopback(serfHost) {
+      found.append(
+        Finding(
+          .warning, "access", "gossip has no key: anyone who can reach its port can disturb the list of servers",
+          fix: "give all servers one server { encrypt } from `serai operator gossip keyring generate`, and restart them"
+        ))
+    }
+    return found
+  }
 }
 
 extension ServerGate {
   /// Tells the pool which CA this server has. An open server says nothing, because it must keep the others from closing.
   var tags: [String: String] { mode == .open ? [:] : ca.map { [Membership.caTag: $0.id] } ?? [:] }
-
-  /// Calls `publish` now and after each change of `tags`, until the task is cancelled.
-  func watchTags(_ publish: () -> Void) async {
-    while !Task.isCancelled {
-      let mark = changes.mark
-      publish()
-      _ = await changes.wait(after: mark)
-    }
-  }
 }

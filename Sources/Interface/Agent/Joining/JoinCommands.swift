@@ -40,10 +40,8 @@ public enum JoinCommands {
       let issuer = try TokenIssuer(settings, ca: ca, serverFolder: machine.serverFolder)
       let others = max(0, settings.configuration.server.bootstrapExpect - 1)
       let tokens = try (0..<others).map { _ in try issuer.serverToken() } + [try issuer.clientToken(pool: "default")]
-      return [
-        "\(report) \(machine.startAdvice)", "Then run one of these lines on each other machine. They are secrets.",
-      ]
-        + tokens.map(\.instruction)
+      let next = "Then run one of these lines on each other machine. They are secrets."
+      return ["\(report) \(machine.startAdvice)", next] + tokens.map(\.instruction)
     }
   }
 

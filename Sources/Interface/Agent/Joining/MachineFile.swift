@@ -16,19 +16,26 @@ struct MachineFile {
     if region != "global" { top.append("region = \(Self.quoted(region))") }
     if address?.contains(":") == true { top.append("bind_addr = \"::\"") }
 
-    var blocks = [
-      top.joined(separator: "\n"),
-      "# The API has no TLS, so other machines cannot reach it.\n" + Self.block("addresses", ["http = \"127.0.0.1\""]),
-    ]
+    var blocks = [top.joined(separator: "\n"), apiBlock]
     if let address {
       let host = Self.quoted(address.contains(":") ? "[\(address)]" : address)
-      blocks.append(Self.block("advertise", ["rpc = \(host)", "serf = \(host)"]))
+      blocks.append(
+        Self.block("advertise", (server == nil ? [] : ["http = \(host)"]) + ["rpc = \(host)", "serf = \(host)"]))
     }
     if let server { blocks.append(Self.block("server", lines(of: server))) }
     let pool = nodePool == "default" ? [] : ["node_pool = \(Self.quoted(nodePool))"]
     blocks.append(Self.block("client", ["enabled = true"] + pool))
     if enforcesACLs { blocks.append(Self.block("acl", ["enabled = true"])) }
     return blocks.joined(separator: "\n\n") + "\n"
+  }
+
+  private var apiBlock: String {
+    guard server != nil else {
+      return "# A client has no certificate for HTTPS. Other machines use the servers' API.\n"
+        + Self.block("addresses", ["http = \"127.0.0.1\""])
+    }
+    return "# Callers on other machines need server/ca.pem of the data directory, and a token.\n"
+      + Self.block("tls", ["http = true"])
   }
 
   private func lines(of server: JoinToken.Invitation) -> [String] {

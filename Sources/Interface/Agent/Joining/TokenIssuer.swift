@@ -62,9 +62,11 @@ struct TokenIssuer {
 
 extension JoinToken {
   /// The line to paste, after a comment with what `setup revoke` needs.
+  ///
+  /// An argument would show the token to every local user in `ps`, and stay in sudo's log. The shell's `echo` is no process.
   var instruction: String {
     let machines = role == .server ? "One server" : "Any number of clients"
     let end = fields.expiry.map { "until \(Timestamp(nanoseconds: $0.nanoseconds / 1_000_000_000 * 1_000_000_000))" }
-    return "# \(machines), \(end ?? "until it is revoked"). ID \(fields.id)\nsudo serai setup join \(text)"
+    return "# \(machines), \(end ?? "until it is revoked"). ID \(fields.id)\necho \(text) | sudo serai setup join -"
   }
 }

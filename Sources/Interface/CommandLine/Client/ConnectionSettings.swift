@@ -1,6 +1,8 @@
 /// Which agent to ask and as whom: flags first, then the environment, then defaults.
 struct ConnectionSettings: Sendable {
-  var address = "http://127.0.0.1:4646"
+  static let defaultAddress: String = "http://127.0.0.1:4646"
+
+  var address: String = defaultAddress
   /// `address` and the agents that may stand in for it; nil if there are none.
   var agents: AgentList?
   var region: String?

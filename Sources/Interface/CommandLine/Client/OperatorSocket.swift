@@ -8,10 +8,11 @@ extension APIClient {
   /// Commands make a client for each request, so what was found is kept outside of it, by address.
   private static let operatorSockets: Mutex<[String: String?]> = Mutex([:])
 
-  /// The Unix socket that stands for the agent's address, if the agent runs on this host and the command has no credential.
-  /// There the kernel tells the agent who asks.
+  /// The Unix socket that stands for the agent's address, if the agent runs on this host. There the kernel tells the agent who
+  /// asks. A command with a token needs it only at the default address, whose TCP port may speak TLS.
   func operatorSocket(for agent: HTTPAddress) -> String? {
-    guard settings.token == nil, settings.clientCertificate == nil, settings.httpAuth == nil,
+    let isOfUse: Bool = settings.token == nil || agent.base == ConnectionSettings.defaultAddress
+    guard isOfUse, settings.clientCertificate == nil, settings.httpAuth == nil,
       agent.unixSocketPath == nil
     else { return nil }
     if let known = Self.operatorSockets.withLock({ $0[agent.base] }) { return known }

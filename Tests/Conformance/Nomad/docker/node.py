@@ -20,7 +20,7 @@ import image
 import options
 from agents import ENVIRONMENT, Agent, running_agent, wait_until
 from containers import running_dockerd
-from options import NODE_FOLDER, Case
+from options import FILES_FOLDER, NODE_FOLDER, Case
 
 Answers = dict[str, str]
 
@@ -33,8 +33,10 @@ SHARED_MEMORY_KEY: int = 0x5E7A1
 SETUP: str = rf"""
     set -e; hostname node; domainname '(none)'; mkdir {NODE_FOLDER}; mount --bind "$1" {NODE_FOLDER}
     mount -o remount,bind,suid,dev,exec {NODE_FOLDER}; cd {NODE_FOLDER}; chmod 755 .
+    mkdir -m 700 closed; cd closed
     mkdir -m 777 files files/below; mount -t tmpfs -o size=2m,mode=777 tmpfs files/below
     for owner in 0 1000 297536; do echo $owner > files/of-$owner; chown $owner:$owner files/of-$owner; done
+    cd ..
     printf '127.0.0.1 localhost\n10.99.0.1 node\n10.99.0.8 of-the-node\n' > hosts; mount --bind hosts /etc/hosts
     printf 'nameserver %s\nsearch node.test\noptions edns0\n' "$2" > resolv.conf
     file=$(realpath -m /etc/resolv.conf); case $file in /run/*) install -D resolv.conf "$file" ;; esac
@@ -178,7 +180,7 @@ def observe(agent: Agent, name: str, case: Case) -> Answers:
     answers["exit"] = " ".join(str(event["ExitCode"]) for event in events if event["Type"] == "Terminated")
     if "task.arguments" not in answers:
         return {"failure": " | ".join(event["DisplayMessage"] for event in events[2:]).replace("\n", " ")}
-    files = Path(NODE_FOLDER, "files")
+    files = Path(FILES_FOLDER)
     for place, folder in (("/local", directory / "task/local"), ("files", files), ("below", files / "below")):
         with contextlib.suppress(FileNotFoundError):
             status = (folder / f"probe-{identifier[:8]}").stat()

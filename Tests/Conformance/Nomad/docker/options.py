@@ -8,11 +8,13 @@ from containers import REGISTRY, container_job
 
 # The test's own folder on the node.
 NODE_FOLDER: str = "/run/node"
+# What jobs mount. Its parent is closed to other users, or Serai would keep tasks from making set-user-id files.
+FILES_FOLDER: str = f"{NODE_FOLDER}/closed/files"
 
 CLIENT: str = f"""
     client {{
       cni_path = "/usr/lib/cni"
-      host_volume "files" {{ path = "{NODE_FOLDER}/files" }}
+      host_volume "files" {{ path = "{FILES_FOLDER}" }}
       host_network "second" {{ cidr = "10.98.0.0/24" }}
       host_network "six" {{ cidr = "fd99::/64" }}
       options = {{ "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean,consul,vault" }}
@@ -126,8 +128,8 @@ OPTIONS: dict[str, dict[str, dict[str, dict[str, Any]]]] = {
                 "mount": [bind("local", "/mnt/b")],
             }
         },
-        "host": {"config": {"volumes": [f"{NODE_FOLDER}/files:/mnt/a", f"{NODE_FOLDER}/node.sock:/var/run/node.sock"]}},
-        "read-only": {"config": {"mount": [bind(f"{NODE_FOLDER}/files", "/mnt/a", readonly=True)]}},
+        "host": {"config": {"volumes": [f"{FILES_FOLDER}:/mnt/a", f"{NODE_FOLDER}/node.sock:/var/run/node.sock"]}},
+        "read-only": {"config": {"mount": [bind(f"{FILES_FOLDER}", "/mnt/a", readonly=True)]}},
         "volume": {"group": FILES, "task": {"VolumeMounts": [{"Volume": "files", "Destination": "/mnt/a"}]}},
         "named": {"config": {"mount": [{"type": "volume", "source": "v${NOMAD_ALLOC_ID}", "target": "/mnt/b"}]}},
         "tmpfs": {

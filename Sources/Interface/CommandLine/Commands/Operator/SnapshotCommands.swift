@@ -64,14 +64,19 @@ private func isPeriodic(_ name: String) -> Bool {
   String(name.map { $0.isNumber ? "0" : $0 }) == "nomad-periodic-00000000-000000.snap"
 }
 
+/// Whether a snapshot has the CA by which clients know their servers. A cluster with `tls { rpc = true }` stores none.
+private func hasClusterCA(_ path: String, _ invocation: Invocation) throws -> Bool {
+  try invocation.offline.inspectSnapshot(path).counts.contains { $0.kind == "ClusterCA" && $0.count > 0 }
+}
+
 let operatorSnapshotSave = Command(
   path: ["operator", "snapshot", "save"], arguments: "[<file>]",
   summary: "Save a snapshot of the servers' state to a file",
   details: """
     The default file name is nomad-state-<time>.snap. The snapshot contains the
-    whole state, with variables encrypted. With a passphrase it also carries their
-    keys, sealed, so that this one file restores a cluster. It has none of the data
-    in volumes or sticky disks.
+    whole state, with variables and the cluster's CA encrypted. With a passphrase
+    it also carries their keys, sealed, so that this one file restores a cluster.
+    It has none of the data in volumes or sticky disks.
     """,
   flags: [
     .bool("stale", "Allow stale reads, which also work without a leader."),
@@ -88,6 +93,11 @@ let operatorSnapshotSave = Command(
   let passphrase: SnapshotPassphrase? = isRedacted ? nil : try SnapshotPassphrase(invocation)
   try save(to: path, isStale: invocation.has("stale"), isRedacted: isRedacted, passphrase: passphrase, invocation)
   invocation.terminal.print("State file written to \(path)")
+  if passphrase == nil, try hasClusterCA(path, invocation) {
+    invocation.terminal.printError(
+      "Note: without -passphrase-file, new servers cannot read the cluster's CA in this file, and clients must join them anew"
+    )
+  }
   return 0
 }
 
@@ -101,7 +111,7 @@ let operatorSnapshotRestore = Command(
     sticky disks stay in <alloc_dir>/rescued for a day, and required ones for good.
 
     The file is limited to 2 GB. With its passphrase, the keys that the snapshot
-    carries are added to the cluster's.
+    carries are added to the cluster's, and its CA comes back.
     """, flags: [SnapshotPassphrase.flag]
 ) { invocation in
   let path = try invocation.onlyArgument()
@@ -111,6 +121,12 @@ let operatorSnapshotRestore = Command(
   let passphrase: SnapshotPassphrase? = isWanted ? try SnapshotPassphrase(invocation) : nil
   let headers = try invocation.client.send(snapshotPath, bytes: bytes, headers: passphrase?.headers ?? [])
   invocation.terminal.print("Snapshot Restored")
+  if try hasClusterCA(path, invocation) {
+    invocation.terminal.print(
+      passphrase != nil
+        ? "The servers take the snapshot's CA, so its clients return by themselves"
+        : "Servers that lack the snapshot's keys keep their own CA: then run `serai setup join` on each client")
+  }
   if let count = headers["X-Serai-Unreadable-Variables"] {
     let advice: String =
       hasKeyRing && passphrase == nil

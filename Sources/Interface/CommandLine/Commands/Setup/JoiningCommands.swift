@@ -1,6 +1,6 @@
 // The commands that make a cluster of several machines. They read an agent's configuration and write into its data directory.
 
-private let machineFlags: [Flag] = [
+private let agentFileFlags: [Flag] = [
   .value("config", "path", "The agent's configuration file or directory. Default: /etc/serai.d.", completion: .files),
   .value(
     "data-dir", "path", "The agent's data directory. Default: that of the configuration, else /var/lib/serai.",
@@ -19,7 +19,7 @@ let setupFound: Command = Command(
     It writes a configuration for a server with a client, unless you have written
     one. The jobs of a machine that has run on its own stay.
     """,
-  flags: machineFlags + [advertiseFlag, .value("servers", "count", "How many servers the cluster has. Default: 3.")],
+  flags: agentFileFlags + [advertiseFlag, .value("servers", "count", "How many servers the cluster has. Default: 3.")],
   usesAgent: false
 ) { $0.offline.foundCluster(flags: $0.parsed.values) }
 
@@ -30,7 +30,7 @@ let setupToken: Command = Command(
     server runs. A client's token admits any number of clients of one node pool,
     until it expires or `setup revoke` ends it.
     """,
-  flags: machineFlags + [
+  flags: agentFileFlags + [
     .bool("server", "A token for one server."),
     .bool("client", "A token for clients."),
     .value("node-pool", "name", "The clients' node pool. Default: default."),
@@ -50,5 +50,5 @@ let setupJoin: Command = Command(
     It writes a configuration, unless you have written one. A client that belongs
     to another cluster moves: its tasks stop, and its volumes stay.
     """,
-  flags: machineFlags + [advertiseFlag], usesAgent: false
+  flags: agentFileFlags + [advertiseFlag], usesAgent: false
 ) { $0.offline.joinCluster(token: try $0.onlyArgument(), flags: $0.parsed.values) }

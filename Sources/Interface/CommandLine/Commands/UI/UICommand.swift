@@ -6,10 +6,10 @@ let openUI = Command(
     With the ID or ID prefix of a job, allocation, node or evaluation, opens its
     page. The browser is the program in BROWSER, or xdg-open.
 
-    Where a browser cannot connect by itself, because the agent asks for a client
-    certificate or is on a Unix socket, the command serves the UI on 127.0.0.1
-    until it is interrupted, signed in with your token. Only a browser with the
-    printed URL is let in, also through an SSH port forward.
+    Where a browser cannot connect by itself, for lack of a certificate or because
+    the agent is on a Unix socket, the command serves the UI on 127.0.0.1 until it
+    is interrupted, signed in as you. Only a browser with the printed URL is let
+    in, also through an SSH port forward.
     """,
   flags: [
     .bool("authenticate", "Sign the browser in with a one-time token that stands for your ACL token."),

@@ -22,10 +22,14 @@ struct WebPage {
   /// Whether a browser lacks what the command reaches the agent with.
   /// - Parameter settings: the UI's, if they have been read.
   static func needsProxy(_ invocation: Invocation, settings: JSONValue? = nil) throws -> Bool {
-    if try HTTPAddress(parsing: invocation.settings.address).unixSocketPath != nil { return true }
-    guard invocation.settings.clientCertificate != nil, invocation.settings.address.lowercased().hasPrefix("https:")
-    else { return false }
-    if let settings { return settings["VerifiesClients"] != false }
+    let agent: HTTPAddress = try HTTPAddress(parsing: invocation.settings.address)
+    if agent.unixSocketPath != nil { return true }
+
+    // The operator's socket has no TLS, whatever the agent's TCP port speaks.
+    let isOnSocket: Bool = invocation.client.operatorSocket(for: agent) != nil
+    let isHTTPS: Bool = invocation.settings.address.lowercased().hasPrefix("https:")
+    guard isOnSocket || isHTTPS && invocation.settings.clientCertificate != nil else { return false }
+    if let settings { return isOnSocket ? settings["HasTLS"] == true : settings["VerifiesClients"] != false }
     // An agent before 0.3 does not say.
     let bytes: [UInt8] = try invocation.client.raw("/ui/settings.json", also: .notFound)
     return try needsProxy(invocation, settings: (try? JSON.decode(JSONValue.self, from: bytes)) ?? .null)
