@@ -290,10 +290,10 @@ let modules: [Target] = [
   module(
     "Node/Host/Client",
     [
-      "Artifact", "Async", "ClientConfig", "Codec", "Devices", "DriverManagement", "Drivers", "Fingerprint", "Images",
-      "Isolation", "Lifecycle", "Linux", "Log", "LogForwarding", "Model", "Net", "Networking", "Runner", "Secrets",
-      "ServerConnection", "Services", "Storage", "Supervisor", "Telemetry", "Templates", "Transport", "VaultAPI",
-      "Volumes", "Workload",
+      "Artifact", "Async", "CNI", "ClientConfig", "Codec", "Devices", "DriverManagement", "Drivers", "Fingerprint",
+      "Images", "Isolation", "Lifecycle", "Linux", "Log", "LogForwarding", "Model", "Net", "Netlink", "Networking",
+      "Runner", "Secrets", "ServerConnection", "Services", "Storage", "Supervisor", "Telemetry", "Templates",
+      "Transport", "VaultAPI", "Volumes", "Workload",
     ]),
   module(
     "Node/Host/Doctor",
@@ -500,8 +500,9 @@ let testTargets: [Target] = [
   tests(
     "Node/Host/ClientTests",
     [
-      "Artifact", "Client", "ClientConfig", "Codec", "Isolation", "Lifecycle", "Linux", "Log", "Model", "Runner",
-      "ServerConnection", "Storage", "Supervisor", "TestJobfiles", "TestKit", "Transport", "Workload",
+      "Artifact", "CNI", "Client", "ClientConfig", "Codec", "Isolation", "Lifecycle", "Linux", "Log", "Model",
+      "Netlink", "Runner", "ServerConnection", "Storage", "Supervisor", "TestJobfiles", "TestKit", "Transport",
+      "Workload",
     ]),
   tests(
     "Node/Host/ClientConfigTests", ["Async", "ClientConfig", "Codec", "Isolation", "Linux", "Model", "Supervisor"]),

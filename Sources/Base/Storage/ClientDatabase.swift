@@ -21,8 +21,6 @@ public struct Bucket: Hashable, Sendable, CustomStringConvertible {
   public static let taskLocalState = Bucket("task-local")
   /// Task states with their events, as reported to the servers; key: `Bucket.taskKey`.
   public static let taskState = Bucket("task-state")
-  /// Drivers' handles of running tasks; key: `Bucket.taskKey`.
-  public static let driverHandles = Bucket("driver-handles")
   /// Dynamic host volumes; key: the volume's id.
   public static let hostVolumes: Bucket = Bucket("host-volumes")
   /// Facts about this node: id, secret; key: the fact's name.
@@ -222,7 +220,6 @@ public final class ClientStore: Sendable {
     let changes: [ClientChange] = [
       .delete(.allocations, key: id), .delete(.allocationJobs, key: id), .delete(.allocationState, key: id),
       .deleteAll(.taskLocalState, prefix: tasks), .deleteAll(.taskState, prefix: tasks),
-      .deleteAll(.driverHandles, prefix: tasks),
     ]
     try await thread.write { database throws(StorageError) in
       try database.apply(changes, syncedWithin: ClientDatabase.syncDelayNanoseconds)

@@ -148,16 +148,13 @@ struct Identity {
   /// Raised whenever a reader of the old schema would misread the new one.
   let schemaVersion: Int64
   let schema: String
-  /// An older schema that the owner of the connection brings up to date.
-  var migrates: Int64?
 
   static let log = Identity(
     applicationID: 0x5352_4C47,  // "SRLG"
     schemaVersion: 2,
     schema: """
       CREATE TABLE state(name TEXT PRIMARY KEY, checksum INTEGER NOT NULL, bytes BLOB NOT NULL) WITHOUT ROWID;
-      """,
-    migrates: 1)
+      """)
 
   static let client = Identity(
     applicationID: 0x5352_434C,  // "SRCL"
@@ -182,7 +179,7 @@ struct Identity {
         .foreign, "open database", connection.path, detail: "application id \(found), expected \(applicationID)",
         advice: "the file belongs to another program: point data_dir at an empty directory")
     }
-    guard version == schemaVersion || version == migrates else {
+    guard version == schemaVersion else {
       throw StorageError(
         .foreign, "open database", connection.path,
         detail: "schema version \(version), this serai knows \(schemaVersion)",

@@ -63,14 +63,11 @@ public struct LogStore: ~Copyable, Sendable {
     let connection = try Connection.open(path, mode: .readWriteCreate, identity: .log)
     let saveState = try connection.prepare("INSERT OR REPLACE INTO state(name, checksum, bytes) VALUES(?1, ?2, ?3)")
     var known = try Self.load(connection)
-    let isOld = try connection.integer("PRAGMA user_version") == 1
     let truncation = try Self.position("truncating", connection)
-    let clearing = try Self.state("clearing", connection)
-    let isCleared = isOld || clearing != nil
-    var segments = try SegmentLog(
+    let isCleared = try Self.state("clearing", connection) != nil
+    let segments = try SegmentLog(
       folder: path + "-entries", after: known.compacted, endingAt: truncation, segmentBytes: preallocateBytes,
       isCleared: isCleared)
-    if isOld { try migrateEntries(from: connection, to: &segments) }
     if isCleared || truncation != nil { try connection.execute(forgetRemoval) }
     if let reached = try Self.position("reached", connection), segments.last.index < reached.index {
       throw .corrupt(
@@ -344,31 +341,3 @@ public struct LogStore: ~Copyable, Sendable {
 
 /// What was to be removed is removed.
 private let forgetRemoval = "DELETE FROM state WHERE name IN ('truncating', 'clearing')"
-
-/// Takes over the entries of a log that an earlier version kept in SQLite as a whole. Interrupted, it begins anew.
-private func migrateEntries(
-  from connection: borrowing Connection, to segments: inout SegmentLog
-) throws(StorageError) {
-  var select = try connection.prepare("SELECT position, term, kind, checksum, bytes FROM entries ORDER BY position")
-  var (batch, bytes) = ([LogRecord](), 0)
-  while try select.step() {
-    let record = LogRecord(
-      index: select.unsigned(0), term: select.unsigned(1), kind: UInt8(truncatingIfNeeded: select.integer(2)),
-      bytes: select.bytes(4))
-    guard record.checksum == select.unsigned(3) else {
-      throw .corrupt("read log entries", connection.path, "entry \(record.index) has the wrong checksum")
-    }
-    guard record.index == (batch.last?.index ?? segments.last.index) + 1 else {
-      throw .corrupt("read log entries", connection.path, "an entry before \(record.index) is missing")
-    }
-    batch.append(record)
-    bytes += record.bytes.count
-    if bytes >= 1 << 20 {
-      try segments.append(batch)
-      (batch, bytes) = ([], 0)
-    }
-  }
-  select.reset()
-  try segments.append(batch)
-  try connection.execute("BEGIN IMMEDIATE; DROP TABLE entries; PRAGMA user_version=2; COMMIT")
-}

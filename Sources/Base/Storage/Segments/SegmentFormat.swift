@@ -25,7 +25,7 @@ enum SegmentFormat {
   struct Header: Hashable {
     var salt: UInt64
     var first: UInt64
-    /// The size that the file was made with; 0 for one that grows, and where an earlier version made it.
+    /// The size that the file was made with; 0 for one that grows.
     var capacity: UInt64 = 0
 
     var encoded: [UInt8] {

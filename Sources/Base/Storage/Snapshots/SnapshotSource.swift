@@ -3,7 +3,7 @@ import Glibc
 
 /// The bytes of a snapshot (`SnapshotFormat`), from a server's database or from a plain file. Calls block on the disk.
 ///
-/// Plain files are saved states, and the snapshots in a data directory that an earlier serai has written.
+/// Plain files are saved states.
 public struct SnapshotSource: ~Copyable, Sendable {
   private enum Medium: ~Copyable {
     case database(SnapshotDatabase)

@@ -14,8 +14,6 @@ package struct TaskLocalState: Record {
   var killAsked = false
   var killFails = false
   var restartAsked = false
-  /// Only read: earlier releases stored here what is now the artifact hook's state.
-  var hasArtifacts = false
   var backOffSince = Timestamp(nanoseconds: 0)
   var backOffDelay = Nanoseconds.zero
   var isUnhealthy = false
@@ -26,14 +24,6 @@ package struct TaskLocalState: Record {
   package var handle: TaskHandle?
   /// By the hook's name.
   package var hookStates: [String: Blob] = [:]
-
-  /// The hooks' states, including what an earlier release stored in another form.
-  package var currentHookStates: [String: Blob] {
-    guard hasArtifacts else { return hookStates }
-    var state: ArtifactState = ArtifactState()
-    state.isDownloaded = true
-    return [ArtifactState.key: Blob(Binary.encode(state))]
-  }
 
   package init() {}
 
@@ -76,7 +66,7 @@ package struct TaskLocalState: Record {
     v.field(5, "KillAsked", &killAsked)
     v.field(6, "KillFails", &killFails)
     v.field(7, "RestartAsked", &restartAsked)
-    v.field(8, "HasArtifacts", &hasArtifacts)
+    // 8 is retired.
     v.field(9, "BackOffSince", &backOffSince)
     v.field(10, "BackOffDelay", &backOffDelay)
     v.field(11, "IsUnhealthy", &isUnhealthy)
@@ -139,7 +129,7 @@ package struct AllocationLocalState: Record {
     v.field(5, "HealthDecidedAt", &healthDecidedAt)
     v.field(6, "HealthDeadline", &healthDeadline)
     v.field(7, "FirstUserID", &firstUserID)
-    // Releases up to 0.3 have used tag 8.
+    // 8 is retired.
     v.field(9, "BegunAt", &runClock.wallBegin)
     v.field(10, "RanOutOfTime", &ranOutOfTime)
     v.field(11, "HookStates", &hookStates)

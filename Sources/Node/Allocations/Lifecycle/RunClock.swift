@@ -10,7 +10,7 @@ package struct RunClock: Sendable, Equatable {
   /// When its tasks were first allowed to begin; zero before that.
   var wallBegin: Timestamp = .zeroValue
   var steadyBegin: Timestamp = .zeroValue
-  /// The boot that `steadyBegin` belongs to. Release 0.3 has stored neither.
+  /// The boot that `steadyBegin` belongs to. Without one, the wall clock counts.
   var bootID: String?
 
   package init() {}

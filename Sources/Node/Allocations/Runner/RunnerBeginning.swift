@@ -193,7 +193,7 @@ extension AllocationRunner {
         continue
       }
       let attemptID = AttemptID(allocation: id, task: name, attempt: task.attempt)
-      // Without a stored handle the earlier agent died right after the start, or was of an older release.
+      // Without a stored handle the earlier agent died right after the start.
       var rebuilt = TaskHandle(
         driver: job.driver, id: attemptID.description, pid: task.pid, startedAt: task.startedAt,
         memoryBytes: plan.limits(of: job).memoryBytes)

@@ -34,7 +34,8 @@ extension AllocationRunner {
   package var retainsDisk: Bool { allocation.diskOrder?.retains == true }
   package var requiresDisk: Bool { plan.group.requiresData }
 
-  /// Servers before 0.4 give no orders. Then the data is that of the previous allocation.
+  /// The log can hold an allocation that was placed without an order, and the servers never give it one. Its data is that of the
+  /// previous allocation.
   var diskOrder: DiskOrder? {
     if let order = allocation.diskOrder { return order }
 

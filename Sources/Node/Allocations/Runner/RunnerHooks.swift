@@ -132,7 +132,7 @@ extension AllocationRunner {
   func restoreHooks(_ stored: Stored, found: [String: FoundTask]) async {
     load(stored.local.hookStates, into: hooks.allocation)
     for name in machine.order {
-      load(stored.tasks[name]?.currentHookStates ?? [:], into: hooks.of(name))
+      load(stored.tasks[name]?.hookStates ?? [:], into: hooks.of(name))
       hooks.tasks[name]?.hasAttempt = true
     }
     if machine.finished { return }

@@ -12,7 +12,7 @@ extension AllocationRunner {
     enqueue(for: name) { await $0.resize(name) }
   }
 
-  /// A task of an earlier release has what its allocation held when it started.
+  /// A task whose handle names no size has what its allocation held when it started.
   func noteSize(of name: String) {
     guard handles[name]?.size == nil, let task = task(name) else { return }
     handles[name]?.size = TaskSize(plan.limits(of: task))

@@ -56,8 +56,7 @@ package final class StoredJobs: Sendable {
   /// Held while changes are decided and queued, so that they reach the database in the order of the decisions.
   private let order: Mutex<Void> = Mutex(())
 
-  /// Reads all allocations, each with its job, and deletes jobs that none uses. A record may also carry its job itself,
-  /// as earlier versions wrote it.
+  /// Reads all allocations, each with its job, and deletes jobs that none uses. A record may carry its job itself.
   package func load(from store: ClientStore) async throws -> [Allocation] {
     var keys: [String: String] = [:]
     for record in try await store.records(.allocationJobs) {

@@ -12,7 +12,7 @@ struct LinkedSecrets: Sendable {
   private var task: String { String(directories.task.pathSegments.last ?? "") }
 
   /// Makes sure that the directory in memory is there.
-  /// - Returns: nil if the task already has a directory on disk, as one that an earlier release started has.
+  /// - Returns: nil if the task already has a directory on disk.
   func ensure() throws(SystemError) -> (secrets: SecretsMount, isNew: Bool)? {
     if (try? FileStatus.of(directories.secrets, followLink: false))?.kind == .directory { return nil }
     let rootPath: String = try HostMemory.tasks.path(holding: allocation)

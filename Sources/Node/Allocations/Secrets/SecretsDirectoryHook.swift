@@ -36,7 +36,7 @@ package final class SecretsDirectoryHook: EarlyTaskHook {
   }
 
   package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
-    // A task of an earlier release has a directory instead.
+    // This fails for a task that has a plain directory instead.
     if task.mountsSecrets { return mount = try? SecretsMount(ofRunning: pid) }
     do throws(SystemError) { _ = try await link(task, context) } catch {
       context.log.warn("failed to find the task's secrets", ["task": task.name, "error": "\(error)"])

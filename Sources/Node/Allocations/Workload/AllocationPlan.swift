@@ -22,7 +22,7 @@ package struct AllocationPlan: Sendable {
     self.group = group
   }
 
-  /// What its namespace demands; nothing with servers of release 0.2.
+  /// What its namespace demands.
   package var namespace: Namespace { allocation.namespaceRules ?? Namespace() }
 
   package func task(_ name: String) -> JobTask? { group.tasks.first { $0.name == name } }

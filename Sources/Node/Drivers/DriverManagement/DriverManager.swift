@@ -31,7 +31,6 @@ package actor DriverManager {
   private let sharedFiles: SharedRunFiles = .init()
   /// What the built-in drivers were made with.
   private var basis: (host: HostIsolation, node: Identifier)?
-  private var oldSnapshotRemoval: Task<Void, Never>?
 
   package init(_ configuration: ClientConfiguration, log: Logger) {
     (self.configuration, self.log) = (configuration, log.named("client"))
@@ -59,7 +58,6 @@ package actor DriverManager {
     node: Identifier, changed: @escaping @Sendable () async -> Void,
     event: @escaping @Sendable (Identifier, String, String) async -> Void
   ) async {
-    oldSnapshotRemoval = Task { await OldSnapshotStores.remove(stateDirectory: configuration.stateDirectory) }
     await renewDrivers(node: node)
     await devices.handOver(known: [RDMADevices.name]) { _, _ in }
     await plugins.start(
@@ -143,7 +141,6 @@ package actor DriverManager {
       await removeCgroups()
       await BlockingPool.node.run { [self] in sharedFiles.removeNew(runtimeDirectory: configuration.runtimeDirectory) }
     }
-    oldSnapshotRemoval?.cancel()
     await link.close()
   }
 
@@ -173,7 +170,7 @@ package actor DriverManager {
   /// The directories that the agent fills, besides the client's state. The rest of the data directory stays visible, because an
   /// operator may keep files for tasks there.
   private static func hiddenDirectories(_ configuration: ClientConfiguration) -> [String] {
-    var hidden = [configuration.allocationDirectory, configuration.runtimeDirectory, OldSnapshotStores.shared]
+    var hidden = [configuration.allocationDirectory, configuration.runtimeDirectory, StoredSnapshot.hostWideStore]
 
     // Without a directory of their own, the volumes are in the client's state.
     let volumes = configuration.dynamicHostVolumes.directory

@@ -18,7 +18,7 @@ public struct TaskHandle: Record, Hashable {
   public var stopSignal: Int = 0
   /// Whatever else the driver needs to find the task again.
   public var state: [String: String] = [:]
-  /// The resources that it was started with or resized to; nil in a handle of an earlier release.
+  /// The resources that it was started with or resized to; nil until the runner has noted them.
   public var size: TaskSize?
 
   /// An empty handle, for decoding.

@@ -12,7 +12,7 @@ package enum HostMemory: String, CaseIterable, Sendable {
   /// The sockets of plugins, and the handles of their tasks.
   case plugins
 
-  /// In order of preference. /dev/shm is for an agent that is not root, and for what release 0.2 has left there.
+  /// In order of preference. /dev/shm is for an agent that is not root.
   static let parents: [String] = ["/run", "/dev", "/dev/shm"]
   private static let tmpfs: Int64 = 0x0102_1994
 

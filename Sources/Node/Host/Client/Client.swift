@@ -99,6 +99,7 @@ public actor Client {
   /// - Throws: `.system` when the data directory or the database cannot be used.
   public func start() async throws(ClientError) {
     try await ensureDirectories()
+    await Migration.run(configuration, store: store, log: log)
     identity = try await loadIdentity()
     let epoch: UInt32 = await ReportEpoch.next(in: store, log: log)
     updates.begin(epoch: epoch)
@@ -132,6 +133,7 @@ public actor Client {
     serversAreReached(false)
     await servers.start()
     chores = [
+      Task { [configuration] in await OldSnapshotStores.remove(stateDirectory: configuration.stateDirectory) },
       chore(after: .zero) { await $0.reconcileNetworks() },
       chore(after: .zero) { await $0.collectImages() },
       chore(after: .zero) { client in

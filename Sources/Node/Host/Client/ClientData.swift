@@ -122,7 +122,7 @@ extension Client {
       // Data must be able to leave a node whose disk is full.
       log.warn("failed to note the hand-over of a disk, ignoring", ["alloc_id": "\(id)", "error": "\(error)"])
     }
-    try await AllocationDataSender.send(directory, tasks: tasks, to: stream, isTwoWay: request.isTwoWay)
+    try await AllocationDataSender.send(directory, tasks: tasks, to: stream)
   }
 
   // MARK: Notes

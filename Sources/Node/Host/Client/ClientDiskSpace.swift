@@ -79,19 +79,17 @@ extension Client {
 
     let deletion: Task<Void, Never> = Task {
       for predecessor in predecessors where await !predecessor.hasEnded() { return }
-
-      // Servers before 0.4 do not say that the previous allocation's data is still wanted.
-      await freeSpace(sparing: await runner.plan.group.keepsData ? allocation.previousAllocation : .none)
+      await freeSpace()
     }
     return [.garbage(deletion)]
   }
 
   /// Deletes ended allocations, the oldest first, until the node can hold the disks that are about to be created.
-  private func freeSpace(sparing spared: Identifier) async {
+  private func freeSpace() async {
     if await hasSpaceForNewDisks() { return }
 
     _ = await waitUntil(within: Self.confirmationTime) { runners.keys.allSatisfy(updates.isConfirmed) }
-    for (id, _) in await collectableDisks() where id != spared {
+    for (id, _) in await collectableDisks() {
       if await hasSpaceForNewDisks() { return }
 
       log.info("deleting an ended allocation's directory for a new allocation's disk", ["alloc_id": id.description])

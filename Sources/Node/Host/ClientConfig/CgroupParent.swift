@@ -42,7 +42,7 @@ public struct CgroupParent: Sendable {
     guard Files.exists(stateDirectory + "/supervisor"), let cgroups = try? CgroupLayout.ofThisHost().driver else {
       return (wanted, wanted)
     }
-    // Versions that left no note used the plain path.
+    // Without a note, running tasks can only be at the plain path.
     let earlier: String = (try? Files.readText(Self.notePath(stateDirectory), limit: 4096)) ?? plain
     let isInUse: Bool =
       CgroupPath.isValid(earlier)

@@ -169,24 +169,21 @@ final class BuiltInBridge: Sendable {
 }
 
 /// Marks the namespaces and links of one agent, so that it never removes another's.
-struct Owner: Sendable {
-  let name: String
+package struct Owner: Sendable {
+  package let name: String
 
   init(stateDirectory: String) { name = "serai:" + hexDigest(stateDirectory, digits: 16) }
 
   /// It has a digest of the ID, because whoever shares the host's network can read the labels of links.
-  func label(_ id: String) -> String { "\(name):\(hexDigest(id, digits: 16))" }
+  package func label(_ id: String) -> String { "\(name):\(hexDigest(id, digits: 16))" }
 
-  /// The label that release 0.2 wrote.
-  func formerLabel(_ id: String) -> String { "\(name):\(id)" }
-
-  func marks(_ label: String?, as id: String) -> Bool { label == self.label(id) || label == formerLabel(id) }
+  func marks(_ label: String?, as id: String) -> Bool { label == self.label(id) }
 
   /// Whether this agent wrote a label.
   func owns(_ label: String) -> Bool { label.hasPrefix(name + ":") }
 
-  /// The IDs by both of their labels.
+  /// The IDs by their labels.
   func index(_ ids: [String]) -> [String: String] {
-    Dictionary(ids.flatMap { [(label($0), $0), (formerLabel($0), $0)] }) { first, _ in first }
+    Dictionary(ids.map { (label($0), $0) }) { first, _ in first }
   }
 }

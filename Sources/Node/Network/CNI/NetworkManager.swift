@@ -10,7 +10,7 @@ internal import Netlink
 /// Its methods block and may be called from any thread. The host is the network namespace of the calling thread.
 public final class NetworkManager: Sendable {
   let settings: NetworkSettings
-  let owner: Owner
+  package let owner: Owner
   let store: AttachmentStore
   let cleanup: BackgroundCleanup = BackgroundCleanup()
   let bridge: BuiltInBridge
@@ -55,6 +55,11 @@ public final class NetworkManager: Sendable {
   public func attachment(id: String) -> Attachment? {
     guard let record = try? store.record(id), record.isComplete else { return nil }
     return record.attachment(namespacePath: namespacePath(id))
+  }
+
+  /// The inode of each recorded attachment's namespace, by its id.
+  package var namespaceInodes: [String: UInt64] {
+    get throws { Dictionary(uniqueKeysWithValues: try store.all.map { ($0.id, $0.namespaceInode) }) }
   }
 
   /// Whether an address on the bridge is cut off from a tenant.

@@ -102,8 +102,6 @@ extension NetworkManager {
       if let record = ids[link.alias].flatMap({ byID[$0] }),
         !record.isComplete || record.endpoint?.portName == link.name
       {
-        // A link that is gone meanwhile needs no label.
-        if link.alias != owner.label(record.id) { try? host.setLink(link.index, alias: owner.label(record.id)) }
         continue
       }
       cleanup.deleteLink(link.index)

@@ -9,7 +9,7 @@ public enum LogFiles {
   /// The user and group id of the supervisor's log files.
   public static let owner: UInt32 = UserNamespace.reservedID
 
-  /// Marks a directory that holds no logs of an earlier release, and each log file: a container with the host's ids may give
+  /// Marks a directory whose logs all have `owner`, and each log file: a container with the host's ids may give
   /// those to its user. Only the host's root can change a `trusted` attribute.
   private static let marker: String = "trusted.serai.logs"
 
@@ -33,7 +33,7 @@ public enum LogFiles {
     try? file.setExtendedAttribute(positionAttribute, to: Array(String(UInt64(start) &+ size).utf8))
   }
 
-  /// Records that a log directory is new, so that files of a task's root are never taken for an earlier release's logs.
+  /// Records that a log directory is new, so that files of a task's root are never taken for logs.
   public static func markAsNew(_ directory: borrowing FileDescriptor) {
     // Without extended attributes, or without root, the first log file that gets `owner` has the same effect.
     try? directory.setExtendedAttribute(marker, to: [1])
@@ -41,8 +41,8 @@ public enum LogFiles {
 
   /// The supervisor's files whose names begin with `prefix`, with their sizes.
   ///
-  /// In an unmarked directory where no log has `owner`, the logs are those of the directory's own owner: an earlier release wrote
-  /// them, or a supervisor that may not change owners.
+  /// In an unmarked directory where no log has `owner`, the logs are those of the directory's own owner: their supervisor
+  /// has not changed their owner.
   public static func sizes(in directory: borrowing FileDescriptor, prefix: String) throws(SystemError)
     -> [String: Int64]
   {
@@ -53,7 +53,7 @@ public enum LogFiles {
     return sizes
   }
 
-  /// The supervisor's files of all tasks; those of an earlier release are given to `owner`.
+  /// The supervisor's files of all tasks; those of another owner are given to `owner`.
   static func adopt(in directory: borrowing FileDescriptor) throws(SystemError) -> [String: FileStatus] {
     let files = try all(in: directory)
     for (name, status) in files where status.uid != owner {

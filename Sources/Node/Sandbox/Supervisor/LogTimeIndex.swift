@@ -25,7 +25,7 @@ public struct LogTimeIndex: Sendable {
   private let file: OpenFile
   private let count: Int
 
-  /// Nil if the log file has no index: it is empty, or the supervisor of an earlier release wrote it.
+  /// Nil if the log file has no index: it is empty, or was written without times.
   public init?(path: String) {
     guard let file = try? OpenFile(FileDescriptor.open(path, [.readOnly, .noFollow])),
       let size = try? file.descriptor.status().size

@@ -15,7 +15,7 @@ public struct TaskSpec: Sendable, Equatable {
   public var isAttached: Bool = false
   /// With `isAttached`: the task gets a terminal. The second descriptor is a socket, over which its master is sent.
   public var terminal: TerminalSize?
-  /// Nil from an agent of an earlier release.
+  /// Nil for `StopPolicy.standard`.
   public var stop: StopPolicy?
 
   /// A task.

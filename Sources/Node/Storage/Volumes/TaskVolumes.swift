@@ -72,7 +72,7 @@ struct TaskVolumes {
       .map { "/" + $0.joined(separator: "/") }
   }
 
-  /// Checked here too: the job may have been admitted by an older server, and the volume's name may be interpolated.
+  /// Checked here too: the job may have been stored before the rule existed, and the volume's name may be interpolated.
   static func propagation(of mount: VolumeMount, _ request: VolumeRequest, in task: JobTask) throws(ClientError)
     -> MountPropagation
   {

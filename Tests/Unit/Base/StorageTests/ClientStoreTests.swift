@@ -41,12 +41,12 @@ import Testing
     for id in ["aaaa", "aaab"] {
       let key = Bucket.taskKey(allocation: id, task: "web")
       try await store.write([
-        .put(.allocations, key: id, [1]), .put(.taskState, key: key, [2]), .put(.driverHandles, key: key, [3]),
+        .put(.allocations, key: id, [1]), .put(.taskState, key: key, [2]), .put(.taskLocalState, key: key, [3]),
       ])
     }
     try await store.forget(allocation: "aaaa")
     #expect(try await store.records(.allocations).map(\.key) == ["aaab"])
-    #expect(try await store.records(.driverHandles).map(\.key) == ["aaab/web"])
+    #expect(try await store.records(.taskLocalState).map(\.key) == ["aaab/web"])
     #expect(try await store.value(.taskState, key: "aaaa/web") == nil)
   }
 

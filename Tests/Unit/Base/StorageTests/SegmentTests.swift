@@ -229,68 +229,6 @@ import Testing
     try statement.run()
   }
 
-  @Test func aLogOfAnEarlierVersionIsTakenOver() throws {
-    let scratch = try TemporaryFolder()
-    let path = scratch.path + "/raft.db"
-    try Self.makeOldLog(path, records(4...900, size: 300), compacted: LogPosition(index: 3, term: 1))
-    // Interrupted, what it had copied is in the way of nothing.
-    mkdir(path + "-entries", 0o700)
-    writeFile(path + "-entries/0000000000000004.log", [UInt8](repeating: 7, count: 5_000))
-    do {
-      var log = try LogStore(opening: path)
-      #expect(log.compacted == LogPosition(index: 3, term: 1))
-      #expect(log.hardState == HardState(term: 6, votedFor: "abc"))
-      #expect(try log.entries(from: 4) == records(4...900, size: 300))
-      try log.append(records(901...902, term: 6))
-    }
-    let log = try LogStore(opening: path)
-    #expect(try log.entries(from: 4) == records(4...900, size: 300) + records(901...902, term: 6))
-    // The version that wrote it must not take the new log for an empty one.
-    let connection = try Connection.open(path, mode: .readOnly, identity: .log)
-    #expect(try connection.integer("PRAGMA user_version") == 2)
-  }
-
-  @Test func aDamagedLogOfAnEarlierVersionIsLeftAsItIs() throws {
-    let scratch = try TemporaryFolder()
-    let path = scratch.path + "/raft.db"
-    try Self.makeOldLog(path, records(1...20), compacted: .zero)
-    do {
-      let connection = try Connection.open(path, mode: .readWriteCreate, identity: .log)
-      try connection.execute("UPDATE entries SET bytes = x'00' WHERE position = 7")
-    }
-    for _ in 0..<2 {
-      let error = #expect(throws: StorageError.self) { _ = try LogStore(opening: path) }
-      #expect(error?.reason == .corrupt && error?.detail.contains("entry 7") == true)
-    }
-  }
-
-  /// As version 1 of the schema had it.
-  private static func makeOldLog(_ path: String, _ entries: [LogRecord], compacted: LogPosition) throws {
-    let old = Identity(
-      applicationID: Identity.log.applicationID, schemaVersion: 1,
-      schema: """
-        CREATE TABLE entries(
-          position INTEGER PRIMARY KEY, term INTEGER NOT NULL, kind INTEGER NOT NULL,
-          checksum INTEGER NOT NULL, bytes BLOB NOT NULL);
-        CREATE TABLE state(name TEXT PRIMARY KEY, checksum INTEGER NOT NULL, bytes BLOB NOT NULL) WITHOUT ROWID;
-        """)
-    do {
-      let connection = try Connection.open(path, mode: .readWriteCreate, identity: old)
-      var insert = try connection.prepare(
-        "INSERT INTO entries(position, term, kind, checksum, bytes) VALUES(?1, ?2, ?3, ?4, ?5)")
-      for record in entries {
-        insert.bind(1, record.index)
-        insert.bind(2, record.term)
-        insert.bind(3, Int64(record.kind))
-        insert.bind(4, record.checksum)
-        insert.bind(5, record.bytes)
-        try insert.run()
-      }
-    }
-    try setState("hard state", HardState(term: 6, votedFor: "abc").encoded, in: path)
-    try setState("compacted", littleEndian(compacted.index) + littleEndian(compacted.term), in: path)
-  }
-
   @Test func compactionRemovesFilesAndWhatIsLeftIsFoundAgain() throws {
     let scratch = try TemporaryFolder()
     let path = scratch.path + "/raft.db"

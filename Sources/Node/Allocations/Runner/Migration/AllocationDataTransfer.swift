@@ -24,6 +24,7 @@ struct AllocationDataTransfer: Sendable {
       (request.nodeID, request.secretID) = servers.credentials
       request.allocation = allocation
       request.previous = previous
+      // A sender of the release before this one still asks.
       request.isTwoWay = true
 
       let connection: RPCConnection = try await servers.connection(timeout: .seconds(30))
@@ -45,11 +46,10 @@ struct AllocationDataTransfer: Sendable {
 
 /// Sends what an ended allocation left.
 package enum AllocationDataSender {
-  /// - Parameter isTwoWay: as in the request.
   package static func send(
-    _ directory: AllocationDirectory, tasks: [String], to stream: RPCStream, isTwoWay: Bool = false
+    _ directory: AllocationDirectory, tasks: [String], to stream: RPCStream
   ) async throws {
-    try await TreeSender.send(over: stream, isTwoWay: isTwoWay) {
+    try await TreeSender.send(over: stream) {
       guard Files.exists(directory.path) else { throw ClientError(.notFound, "its directory has been removed") }
       return try FileTree(allocation: directory.path, tasks: tasks)
     }

@@ -19,7 +19,7 @@ final class VaultSession: Sendable {
     var secrets: [String: VaultGrant] = [:]
     /// Vault has said that the token is invalid.
     var isRejected: Bool = false
-    /// For an agent that finds the token without a record of its task; see `Orphans`. Earlier releases stored none of these.
+    /// For an agent that finds the token without a record of its task; see `Orphans`. They may be empty.
     var owner: String = ""
     var cluster: String = ""
     var namespace: String = ""

@@ -115,7 +115,7 @@ package actor TemplateCatalog {
     return response.map { ($0.halted, $0.list) }
   }
 
-  /// Newest first; none from a server of an earlier release.
+  /// Newest first; none if the call fails.
   func earlierVersions(of variable: Variable, for reader: VariableReader) async -> [Variable] {
     var request: NodeVariablesRequest = request(of: reader, namespace: variable.namespace)
     request.path = variable.path

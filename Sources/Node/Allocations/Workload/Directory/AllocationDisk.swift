@@ -8,8 +8,8 @@ internal import Supervisor
 extension AllocationDirectory {
   package var disk: SizedDisk { SizedDisk(at: path, ownName: Self.layersName) }
 
-  /// Mounts the allocation's disk, and creates it for an allocation that has no files yet. One that began without a disk, under an
-  /// older release or before its namespace became strict, goes on without, and is measured.
+  /// Mounts the allocation's disk, and creates it for an allocation that has no files yet. One that began without a disk,
+  /// such as before its namespace became strict, goes on without, and is measured.
   func ensureDisk(isSparse: Bool) throws(SystemError) {
     guard let geometry, getsDisk else { return try disk.restore() }
     if isSparse { try disk.ensureSparse(geometry) } else { try disk.ensure(geometry) }

@@ -125,7 +125,7 @@ package struct DiskUse: Sendable {
     inodes += 1
   }
 
-  /// Logs of an earlier release belong to the directory's owner.
+  /// Logs can also belong to the directory's owner: see `LogFiles.sizes`.
   private static func isLog(_ name: String, _ status: FileStatus, ownerOfDirectory: UInt32) -> Bool {
     let stream: Substring? = name.split(separator: ".").dropLast().last
     return status.uid == LogFiles.owner || status.uid == ownerOfDirectory && (stream == "stdout" || stream == "stderr")

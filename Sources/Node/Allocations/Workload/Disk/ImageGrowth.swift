@@ -37,7 +37,7 @@ struct ImageGrowth {
 
   /// One block of bits maps the blocks of a group.
   private static let groupBytes: UInt64 = 8 * DiskGeometry.blockBytes * DiskGeometry.blockBytes
-  /// What one block of group descriptors covers. Images of release 0.4 lack meta_bg, and would move blocks to get a second one.
+  /// What one block of group descriptors covers. An image without meta_bg would move blocks to get a second one.
   private static let mostBytesWithoutMetaGroups: UInt64 = 64 * groupBytes
   /// New groups get as many inodes as the old ones. Only a tiny disk has fewer than this, and it is quickly copied.
   private static let leastInodesPerGroup: UInt64 = groupBytes / (32 << 10)

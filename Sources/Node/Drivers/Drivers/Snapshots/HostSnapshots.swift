@@ -205,7 +205,7 @@ final class HostSnapshots: Sendable {
         (try? FileStatus.of(source).mountID) == mountID
       else { return nil }
 
-      // Through a symbolic link, or a hard link of release 0.4, it could be a file of the host.
+      // Through a symbolic or hard link, it could be a file of the host.
       let copy: String = "\(snapshot.files.realPath)/\(relative)"
       return copy.realPath == copy && (try? FileStatus.of(copy).links) == 1 ? copy : nil
     }

@@ -10,7 +10,9 @@ internal import Supervisor
 ///                          synced     present once it is safe from a power cut
 ///                          manifest   written last, and removed first
 ///                          users/     links to the supervisors' directories, whose records hold it while their agents are down
-final class StoredSnapshot: Sendable {
+package final class StoredSnapshot: Sendable {
+  /// A store outside all data directories. Nothing is added to it, but running tasks may use it, and no task may look into it.
+  package static let hostWideStore: String = "/var/lib/serai-snapshots"
   /// Its maker locks a new directory well within this time.
   private static let graceNanoseconds: Int64 = 60_000_000_000
 
@@ -79,7 +81,7 @@ final class StoredSnapshot: Sendable {
   }
 
   /// Removes a snapshot unless an agent holds it or a supervisor has a task on it.
-  static func removeIfUnused(_ path: String) {
+  package static func removeIfUnused(_ path: String) {
     guard let status = try? FileStatus.of(path) else { return }
 
     let mayAwaitLock = !Files.exists(path + "/files")
@@ -121,7 +123,7 @@ final class StoredSnapshot: Sendable {
   private static func time(of name: String) -> Int64 { Int64(name.drop { $0 != "-" }.dropFirst()) ?? 0 }
 
   /// The snapshots in a store whose names begin with `prefix`.
-  static func paths(in store: String, prefix: String = "") -> [String] {
+  package static func paths(in store: String, prefix: String = "") -> [String] {
     let entries: [DirectoryEntry] = (try? FileDescriptor.open(store, [.readOnly, .directory]).entries()) ?? []
     return entries.map(\.name).filter { $0.hasPrefix(prefix) && time(of: $0) > 0 }.map { "\(store)/\($0)" }
   }

@@ -10,7 +10,7 @@ package import Workload
 package actor ConsulLogin {
   fileprivate struct Stored: Record {
     var token: String = ""
-    /// Earlier releases stored none.
+    /// Empty if it is not known.
     var cluster: String = ""
 
     mutating func visit<V: FieldVisitor>(_ v: inout V) {

@@ -125,10 +125,9 @@ package final class DNSServer: Sendable {
 
   /// Answers the queries of a namespace from now on. Blocks.
   /// - Parameters:
-  ///   - servers: see `DNSListening.servers`.
   ///   - timeoutSeconds: how long the task waits for an answer.
   ///   - mayHoldPort: whether it may take port 53 itself on a kernel without nftables.
-  package func serve(_ network: OwnNetwork, hostServers servers: [String], timeoutSeconds: Int, mayHoldPort: Bool)
+  package func serve(_ network: OwnNetwork, timeoutSeconds: Int, mayHoldPort: Bool)
     throws(ClientError)
   {
     let place: String = String((try? FileStatus.of(network.namespacePath).inode) ?? 0)
@@ -137,7 +136,7 @@ package final class DNSServer: Sendable {
     do {
       let sockets: DNSListening = try NetworkNamespace(path: network.namespacePath).run { () throws(SystemError) in
         let port: Int = try Self.portInNamespace(mayHoldPort: mayHoldPort)
-        return try DNSListening(address: Self.address, port: port, place: place, servers: servers)
+        return try DNSListening(address: Self.address, port: port, place: place)
       }
       try add(sockets, as: network.id)
     } catch {
@@ -201,7 +200,7 @@ package final class DNSServer: Sendable {
   package func serveHost(address: String, port: Int) throws(SystemError) {
     let place: String = hostPort(address, port)
     if keep(Self.host, at: place) { return }
-    try add(DNSListening(address: address, port: port, place: place, servers: []), as: Self.host)
+    try add(DNSListening(address: address, port: port, place: place), as: Self.host)
   }
 
   private func add(_ sockets: DNSListening, as id: String) throws(SystemError) {

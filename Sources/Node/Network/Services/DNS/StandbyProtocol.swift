@@ -1,7 +1,7 @@
 internal import Codec
 internal import Linux
 
-/// One message between an agent and a DNS standby. An agent reads those of an earlier release's standby.
+/// One message between an agent and a DNS standby. The standby outlives an upgrade, so tags are for ever.
 struct StandbyMessage: Record {
   enum Kind: String {
     /// Comes with the listener's UDP and TCP sockets, and under a network policy with a file that holds its `EgressSettings`.
@@ -19,8 +19,6 @@ struct StandbyMessage: Record {
   var id: String = ""
   /// Tells the listener from an earlier one of that id: its namespace's inode, or its address on the host.
   var place: String = ""
-  /// Where an agent of an earlier release forwards to.
-  var servers: [String] = []
   /// Its network namespace, under a network policy.
   var path: String = ""
   /// How long its tasks wait for an answer.
@@ -30,7 +28,7 @@ struct StandbyMessage: Record {
     v.field(1, "Kind", &kind)
     v.field(2, "ID", &id)
     v.field(3, "Place", &place)
-    v.field(4, "Servers", &servers)
+    // 4 is retired.
     v.field(5, "Path", &path)
     v.field(6, "TimeoutSeconds", &timeoutSeconds)
   }
@@ -46,8 +44,6 @@ struct StandbyAliases: Record {
 /// A listener as it goes from one process to another.
 struct DNSListening: Sendable {
   var place: String
-  /// The host's when the listener began. Only an earlier release that takes the listener over uses them.
-  var servers: [String]
   let datagrams: DNSSocket
   let connections: DNSSocket
   var gating: DNSGating?
@@ -79,9 +75,9 @@ extension OpenFile {
 
 extension DNSListening {
   /// Listens in the calling thread's namespace.
-  init(address: String, port: Int, place: String, servers: [String]) throws(SystemError) {
+  init(address: String, port: Int, place: String) throws(SystemError) {
     self.init(
-      place: place, servers: servers, datagrams: try DNSSocket(listeningOn: address, port: port, isStream: false),
+      place: place, datagrams: try DNSSocket(listeningOn: address, port: port, isStream: false),
       connections: try DNSSocket(listeningOn: address, port: port, isStream: true))
   }
 }
@@ -106,7 +102,7 @@ struct DNSHandover: Sendable {
     switch (StandbyMessage.Kind(rawValue: message.kind), numbers.count) {
     case (.listener, 2), (.listener, 3):
       listeners[message.id] = DNSListening(
-        place: message.place, servers: message.servers, datagrams: DNSSocket(adopting: numbers[0]),
+        place: message.place, datagrams: DNSSocket(adopting: numbers[0]),
         connections: DNSSocket(adopting: numbers[1]), timeoutSeconds: message.timeoutSeconds)
       guard numbers.count == 3 else { break }
       // Settings that cannot be read allow nothing.
@@ -147,7 +143,7 @@ struct DNSHandover: Sendable {
       try Self.send(
         .listener,
         StandbyMessage(
-          id: id, place: listener.place, servers: listener.servers, path: listener.gating?.path ?? "",
+          id: id, place: listener.place, path: listener.gating?.path ?? "",
           timeoutSeconds: listener.timeoutSeconds),
         [listener.datagrams.number, listener.connections.number] + files.map { $0.descriptor.number }, over: socket)
       known.listeners[id] = listener

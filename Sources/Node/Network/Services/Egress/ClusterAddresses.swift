@@ -9,7 +9,7 @@ struct ClusterAddresses: Sendable {
   let index: UInt64
   let addresses: Set<IPAddress>
 
-  /// - Parameter records: those of `topics`. Servers of release 0.3 send only the agents' own addresses, as instances.
+  /// - Parameter records: those of `topics`.
   init(_ records: [CatalogRecords], index: UInt64) {
     let ofAgents: [String] = records.flatMap(\.instances).flatMap { [$0.service.address, $0.node.address] }
     let ofNodes: [String] = records.flatMap(\.registrations).map(\.address)

@@ -127,7 +127,7 @@ struct EgressPolicy: Sendable {
   {
     guard case .service(let name) = rule.target else { return [] }
 
-    // A job of the namespace could offer the name with any address. A catalog file of 0.4 does not say whose an instance is.
+    // A job of the namespace could offer the name with any address. An instance without a namespace could be its own.
     let ofJobs: [CatalogInstance] = [CatalogTopic(.service, name), CatalogTopic(.mesh, name)]
       .flatMap { catalog[$0]?.instances ?? [] }
       .filter { !$0.namespace.isEmpty && $0.namespace != settings.namespace }

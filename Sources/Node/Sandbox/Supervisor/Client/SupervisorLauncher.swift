@@ -21,11 +21,6 @@ public struct SupervisorLauncher: Sendable {
   /// Long enough for an agent that is restarted or replaced by a newer one.
   public static let standardIdleMilliseconds: Int64 = 300_000
 
-  /// The standard is not said: a supervisor of a version that knows no such argument would end.
-  static func idleArguments(_ milliseconds: Int64) -> [String] {
-    milliseconds == standardIdleMilliseconds ? [] : ["-idle", "\(milliseconds)"]
-  }
-
   /// A launcher.
   public init(executable: String, runtimeDirectory: String, cgroup: String = "serai", logFile: String? = nil) {
     self.executable = executable
@@ -82,8 +77,8 @@ public struct SupervisorLauncher: Sendable {
       var request = SpawnRequest(
         path: scope.first ?? executable,
         arguments: (scope.isEmpty ? ["serai-supervisor"] : scope + [executable])
-          + ["-runtime", runtimeDirectory, "-cgroup", cgroup]
-          + Self.idleArguments(idleMilliseconds), environment: ["PATH=/usr/sbin:/usr/bin:/sbin:/bin"])
+          + ["-runtime", runtimeDirectory, "-cgroup", cgroup, "-idle", "\(idleMilliseconds)"],
+        environment: ["PATH=/usr/sbin:/usr/bin:/sbin:/bin"])
       request.newSession = true
       if let logFile {
         let log = try FileDescriptor.open(logFile, [.writeOnly, .create, .append], permissions: 0o600)

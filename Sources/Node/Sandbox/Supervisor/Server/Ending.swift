@@ -185,15 +185,6 @@ extension SupervisorServer {
     }
   }
 
-  /// Up to release 0.4 a spare's group was renamed on cgroup v1, and a full disk or a crash could keep that out of the record.
-  private func recordRenamedGroup(of task: SupervisedTask) {
-    let renamed = group(of: task.record.spec)
-    guard renamed != task.record.cgroup, (try? cgroups.processes(renamed))?.isEmpty == false else { return }
-
-    task.record.cgroup = renamed
-    logFailure(of: "task \(task.id): record its cgroup") { try task.directory.write(task.record) }
-  }
-
   private func resumeLogs(of task: SupervisedTask) {
     expectUnreadOutput()
     do {

@@ -20,7 +20,7 @@ extension TaskDirectory {
     }
   }
 
-  /// Nil if no init takes commands: the task needs none, has killed it, or was started by an older release.
+  /// Nil if no init takes commands: the task has none, has killed it, or its init has no socket.
   func connectToInit() -> OpenSocket? {
     try? withSocketPath { path throws(SystemError) in OpenSocket(try UnixSocket.connect(to: path, blocking: false)) }
   }

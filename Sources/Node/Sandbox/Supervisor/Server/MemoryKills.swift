@@ -59,7 +59,7 @@ extension SupervisorServer {
     }
   }
 
-  /// Tells the agent of kills that the task has survived. An agent of an earlier release ignores usage that it did not ask for.
+  /// Tells the agent of kills that the task has survived. The event is usage that nobody has asked for.
   func announceMemoryKills(of task: SupervisedTask) {
     guard task.oomKills > task.announcedOOMKills else { return }
     task.announcedOOMKills = task.oomKills

@@ -32,7 +32,7 @@ package struct LocalCopy {
 
     let totals = try await withThrowingTaskGroup(of: TreeReceiver.Totals?.self) { [source, tree, memory] group in
       group.addTask {
-        try await TreeSender.sendPass(over: sendingEnd, isTwoWay: true, isLive: isLive, memory: memory) { source }
+        try await TreeSender.sendPass(over: sendingEnd, isLive: isLive, memory: memory) { source }
         return nil
       }
       group.addTask { try await TreeReceiver.receive(tree, over: receivingEnd, after: lastReceipt) }

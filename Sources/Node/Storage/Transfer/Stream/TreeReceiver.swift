@@ -29,9 +29,7 @@ package enum TreeReceiver {
   ) async throws -> Totals {
     var input: EntryReader = .init(channel)
     guard let hello = try await input.next(if: { $0.kind == .hello }) else {
-      var writer: IncomingTree = .init(tree, limit: limit)
-      try await OneWayStream.receive(tree, from: &input, into: &writer)
-      return try commit(&writer)
+      throw ClientError.malformed("it does not begin with the key of its checksums")
     }
 
     let key: [UInt8] = hello.content.bytes

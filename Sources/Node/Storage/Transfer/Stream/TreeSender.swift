@@ -22,17 +22,16 @@ package struct TreeSender {
 
   /// Answers a request for a tree.
   /// - Parameters:
-  ///   - isTwoWay: false if the receiver, or a server on the way, is of release 0.3 or older.
   ///   - isLive: tasks may be writing. Otherwise a tree that changes meanwhile fails the transfer.
   ///   - memory: the same for all passes to one receiver. Only a live pass is remembered.
   /// - Throws: `RPCError`, from which the receiver learns whether to repeat.
   package static func send(
-    over channel: any ByteChannel, isTwoWay: Bool = true, isLive: Bool = false, memory: SenderMemory? = nil,
+    over channel: any ByteChannel, isLive: Bool = false, memory: SenderMemory? = nil,
     opening open: @Sendable () throws -> FileTree
   ) async throws {
     do throws(ClientError) {
       try await transferring {
-        try await sendPass(over: channel, isTwoWay: isTwoWay, isLive: isLive, memory: memory, opening: open)
+        try await sendPass(over: channel, isLive: isLive, memory: memory, opening: open)
       }
     } catch {
       let codes: [ClientError.Code: RPCError.Code] = [.notFound: .notFound, .invalid: .invalid]
@@ -42,16 +41,13 @@ package struct TreeSender {
 
   /// The same inside `transferring`, with its errors as they are.
   static func sendPass(
-    over channel: any ByteChannel, isTwoWay: Bool, isLive: Bool, memory: SenderMemory?,
+    over channel: any ByteChannel, isLive: Bool, memory: SenderMemory?,
     opening open: () throws -> FileTree
   ) async throws {
     let tree: FileTree = try open()
     let before: FileTree.Survey? = isLive ? nil : try tree.survey()
 
-    var output: ChannelWriter =
-      isTwoWay
-      ? try await sendDifferences(of: tree, over: channel, isLive: isLive, memory: memory)
-      : try await OneWayStream.send(tree, over: channel)
+    var output: ChannelWriter = try await sendDifferences(of: tree, over: channel, isLive: isLive, memory: memory)
     guard try isLive || open().survey() == before else {
       throw ClientError(.conflict, "it was changed while it was copied")
     }

@@ -1,7 +1,7 @@
 internal import Codec
 internal import FileTrees
 
-/// One message of a transfer. Release 0.3 knows the kinds up to `content` and the fields up to `exactTarget`.
+/// One message of a transfer.
 struct ArchiveEntry: Record {
   enum Kind: Int {
     /// A file that replaces whatever has its name.
@@ -10,9 +10,8 @@ struct ArchiveEntry: Record {
     case link = 3
     /// Everything was sent: a stream that ends without one was cut off.
     case end = 4
-    /// In a one-way stream, the next bytes of the last file.
-    case content = 5
-    /// Begins a two-way stream. The sender's has the key of the checksums, the receiver's the places that it takes.
+    // 5 is retired.
+    /// Begins a stream. The sender's has the key of the checksums, the receiver's the places that it takes.
     case hello = 6
     /// Another name for the earlier file `link`.
     case hardLink = 7
@@ -35,7 +34,7 @@ struct ArchiveEntry: Record {
 
   struct Attribute: Record {
     private var text: String = ""
-    /// The name where that is no text. Release 0.4 leaves such an attribute out.
+    /// The name where that is no text.
     private var exactName: Blob = .init()
     private(set) var value: Blob = .init()
 

@@ -14,12 +14,11 @@ struct TreeMember {
 struct TreeReader {
   private let copiedKinds: [FileStatus.Kind?]
   private var walk: TreeWalk
-  private var hardLinks: HardLinks?
+  private var hardLinks: HardLinks = .init()
 
-  init(_ tree: FileTree, findsHardLinks: Bool = true) {
+  init(_ tree: FileTree) {
     copiedKinds = [.regular, .directory, .symbolicLink] + (tree.isVolume ? [.fifo] : [])
     walk = TreeWalk(tree.root, places: tree.places)
-    hardLinks = findsHardLinks ? HardLinks() : nil
   }
 
   /// It boxes typed errors, which Swift 6.3 cannot optimise within an asynchronous caller.
@@ -38,7 +37,7 @@ struct TreeReader {
     entry.gid = Int(status.gid)
     entry.modified = min(max(status.modifiedNanoseconds, -OutsideNumbers.largest), OutsideNumbers.largest)
 
-    if let first = try hardLinks?.earlierPath(of: found) {
+    if let first = try hardLinks.earlierPath(of: found) {
       entry.kind = .hardLink
       entry.link = first
       return TreeMember(entry: entry)

@@ -15,11 +15,9 @@ struct VolumeShelter {
     try Files.makeDirectories(Files.parent(of: directory), permissions: 0o711)
     try Files.makeDirectories(directory, permissions: 0o700)
     let folder = try FileDescriptor.open(directory, [.readOnly, .directory])
-    let permissions: UInt32 = try folder.status().permissions
-    if permissions & 0o077 == 0 { return }
+    if try folder.status().permissions & 0o077 == 0 { return }
     let names: [String] = try folder.entries().map(\.name).filter { !["private", "lost+found"].contains($0) }
-    // Release 0.2 made it with 0711.
-    guard permissions == 0o711 || names.allSatisfy({ Identifier(String($0.prefix(36))) != nil }) else { return }
+    guard names.allSatisfy({ Identifier(String($0.prefix(36))) != nil }) else { return }
     try folder.setPermissions(0o700)
   }
 

@@ -1,4 +1,3 @@
-import Artifact
 import Codec
 import Model
 import Synchronization
@@ -145,13 +144,5 @@ private final class Own<Name: Label>: TaskHook {
       let failed = try await fixture.server.update(of: allocation.id, "it fails") { $0.clientStatus == .failed }
       #expect(failed.taskStates["main"]?.events.contains { $0.displayMessage == "\(failing) failed" } == true)
     }
-  }
-
-  @Test func artifactsThatAnEarlierReleaseDownloadedAreNotDownloadedAgain() throws {
-    var stored = TaskLocalState()
-    stored.hasArtifacts = true
-    let hook = ArtifactHook(limits: ArtifactLimits())
-    try hook.decodeState(try #require(stored.currentHookStates[hook.name]))
-    #expect(hook.state.isDownloaded)
   }
 }

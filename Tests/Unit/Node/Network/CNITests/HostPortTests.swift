@@ -55,18 +55,16 @@ import Testing
     #expect(try host.agent().attach(request("web", port: 9000)).attachment.sharedPorts == [])
   }
 
-  @Test func anOlderMappingGivesWayToTheAgentAndItsLabelLosesTheID() throws {
+  @Test func anOlderMappingGivesWayToTheAgentAndNoLabelShowsTheID() throws {
     let host = try TestHost()
     let first = host.agent()
     let server = try Server(in: first.attach("secret-id", ports: [4646]).namespace)
     #expect(try !host.shell("ip link").contains("secret-id"))
-    try host.shell("ip link set vethac1a4002 alias \(first.manager.owner.name):secret-id")
     host.settings.bridge.agentListeners = [HostPort(host: "127.0.0.1", port: 4646)]
     let (agent, api) = (host.agent(), try Server(in: host.namespace, port: 4646, address: "127.0.0.1"))
     #expect(try host.namespace.run { try agent.manager.orphans { _ in true } } == [])
     let report = try agent.reconcile(live: ["secret-id"])
     #expect(report.removed.isEmpty && report.broken.isEmpty && report.problems.isEmpty, "\(report)")
-    #expect(try !host.shell("ip link").contains("secret-id"))
     #expect(try api.answers(host.namespace, at: "127.0.0.1", 4646))
     #expect(try server.answers(host.remote, at: TestHost.address, 4646))
     #expect(try agent.reconcile(live: ["secret-id"]) == ReconcileReport())

@@ -21,8 +21,13 @@ import Workload
   }
 
   private func receive(_ entries: [ArchiveEntry]) async throws {
-    let wire = Wire((entries + [ArchiveEntry(.end)]).flatMap { ClientRPC.frame($0) }.map { [$0] })
-    _ = try await transferring { try await TreeReceiver.receive(trees.disk("b"), over: wire) }
+    var hello = ArchiveEntry(.hello)
+    hello.content = Blob([UInt8](repeating: 1, count: BlockChecksums.keyBytes))
+    try trees.shell("mkdir -p b/alloc/data")
+
+    let wire = Wire(([hello] + entries + [ArchiveEntry(.end)]).flatMap { ClientRPC.frame($0) }.map { [$0] })
+    let channel = Duplex(input: wire, output: Wire())
+    _ = try await transferring { try await TreeReceiver.receive(trees.disk("b"), over: channel) }
   }
 
   @Test func aRepeatCopiesOnlyWhatDiffers() async throws {
@@ -72,7 +77,7 @@ import Workload
     try await expectExactCopy()
   }
 
-  @Test(arguments: [true, false]) func aDiskBringsOnlyItsData(isTwoWay: Bool) async throws {
+  @Test func aDiskBringsOnlyItsData() async throws {
     try trees.shell(
       """
       mkdir -p a/alloc/data a/t/local/deep a/t/secrets b/t/local b/alloc/logs; touch b/t/local/stale b/alloc/logs/own
@@ -80,11 +85,11 @@ import Workload
       cd alloc/data; echo rows >sparse; truncate -s 8M sparse; chmod 4755 sparse; mkfifo pipe
       """)
     let error = await #expect(throws: ClientError.self) {
-      try await transfer(trees.disk("a"), to: trees.disk("b"), isTwoWay: isTwoWay, limit: 100)
+      try await transfer(trees.disk("a"), to: trees.disk("b"), limit: 100)
     }
     #expect(error?.code == .invalid)
 
-    try await transfer(trees.disk("a"), to: trees.disk("b"), isTwoWay: isTwoWay, limit: 1 << 20)
+    try await transfer(trees.disk("a"), to: trees.disk("b"), limit: 1 << 20)
     #expect(try trees.fingerprint("a/t/local") == trees.fingerprint("b/t/local"))
     #expect(try trees.shell("cd b; echo alloc/*/* t/*") == "alloc/data/sparse alloc/logs/own t/local\n")
     #expect(try trees.shell("f=alloc/data/sparse; cmp a/$f b/$f; stat -c %a b/$f") == "755\n")

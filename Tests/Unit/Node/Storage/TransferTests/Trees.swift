@@ -91,7 +91,7 @@ final class Wire: ByteChannel {
   }
 }
 
-private struct Duplex: ByteChannel {
+struct Duplex: ByteChannel {
   let input: Wire
   let output: Wire
   var onWrite: @Sendable (inout [UInt8]) throws -> Void = { _ in }
@@ -107,7 +107,7 @@ private struct Duplex: ByteChannel {
 /// - Parameter onWrite: sees each write of the sender, and may change it or break the connection.
 @discardableResult
 func transfer(
-  _ source: FileTree, to target: FileTree, isTwoWay: Bool = true, limit: Int64 = .max,
+  _ source: FileTree, to target: FileTree, limit: Int64 = .max,
   isLive: Bool = false, memory: SenderMemory? = nil, after receipt: TreeReceiver.Receipt? = nil,
   onWrite: @escaping @Sendable (inout [UInt8]) throws -> Void = { _ in }
 ) async throws -> TreeReceiver.Totals {
@@ -118,7 +118,7 @@ func transfer(
     group.addTask {
       defer { forth.close() }
       try await TreeSender.send(
-        over: Duplex(input: back, output: forth, onWrite: onWrite), isTwoWay: isTwoWay, isLive: isLive, memory: memory
+        over: Duplex(input: back, output: forth, onWrite: onWrite), isLive: isLive, memory: memory
       ) {
         source
       }

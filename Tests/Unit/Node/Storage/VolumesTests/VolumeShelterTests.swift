@@ -17,7 +17,7 @@ import Testing
     }
     let path: String = try VolumeShelter(directory: directory).path(of: Identifier(high: 1, low: 2))
     #expect(try FileStatus.of(Files.parent(of: path)).permissions == 0o700)
-    #expect(try FileStatus.of(directory).permissions == (existing == 0o755 && isShared ? 0o755 : 0o700))
+    #expect(try FileStatus.of(directory).permissions == (isShared ? existing ?? 0o700 : 0o700))
     withExtendedLifetime(folder) {}
   }
 }

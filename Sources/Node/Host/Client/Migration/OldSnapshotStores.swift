@@ -1,15 +1,14 @@
 internal import Async
+internal import Drivers
 internal import Linux
 
 /// Removes the hard-linked snapshots of release 0.4, which the host's agents shared outside of their data directories.
-package enum OldSnapshotStores {
-  /// The store of most hosts.
-  package static let shared: String = "/var/lib/serai-snapshots"
+enum OldSnapshotStores {
   /// File systems that could have a store at their top.
   private static let diskTypes: Set<String> = ["btrfs", "ext3", "ext4", "xfs", "zfs"]
 
   /// Removes each snapshot when no task of any agent uses it. Returns when all are gone, or when it is cancelled.
-  package static func remove(stateDirectory: String) async {
+  static func remove(stateDirectory: String) async {
     var stores = await BlockingPool.mounts.run { find(stateDirectory: stateDirectory) }
     var backoff = Backoff(first: .seconds(1), limit: .seconds(30), jitter: false)
 
@@ -21,11 +20,13 @@ package enum OldSnapshotStores {
 
   private static func find(stateDirectory: String) -> [String] {
     let disks = ((try? Proc.mounts()) ?? []).filter { diskTypes.contains($0.type) && !$0.options.contains("ro") }
-    let outside = [shared] + disks.map { "\($0.target)/.serai-snapshots".normalizedPath }
+    let outside =
+      [StoredSnapshot.hostWideStore]
+      + disks.map { "/" + ($0.target.pathSegments + [".serai-snapshots"]).joined(separator: "/") }
 
     // No store was made where others can write, and they could swap its names for links during the removal.
     let trusted = outside.filter { isRootsAlone($0) && isRootsAlone(Files.parent(of: $0)) }
-    return (trusted + [stateDirectory + "/snapshots"]).filter(\.isDirectory)
+    return (trusted + [stateDirectory + "/snapshots"]).filter { (try? FileStatus.of($0, followLink: false).kind) == .directory }
   }
 
   private static func isRootsAlone(_ directory: String) -> Bool {
