@@ -113,6 +113,7 @@ public struct LogStore: ~Copyable, Sendable {
   }
 
   private mutating func saveRow(_ name: String, _ bytes: [UInt8]) throws(StorageError) {
+    assert(isInTransaction, "only `commit` ends the SQLite transaction that this begins")
     if !waiting.isStateChanged {
       try connection.execute("BEGIN IMMEDIATE")
       waiting.isStateChanged = true
@@ -262,6 +263,7 @@ public struct LogStore: ~Copyable, Sendable {
     if index == last.index { return last }
     if let first = waiting.records.first, index >= first.index, index <= last.index {
       let record = waiting.records[Int(index - first.index)]
+      assert(record.index == index, "waiting entries have no gaps")
       return LogPosition(index: index, term: record.term)
     }
     guard index <= last.index, let record = try entries(from: index, maximumCount: 1).first, record.index == index
@@ -277,6 +279,7 @@ public struct LogStore: ~Copyable, Sendable {
 
   /// Opens a transaction around the following calls, until `commit` or `rollback`.
   public mutating func begin() throws(StorageError) {
+    assert(!isInTransaction, "transactions do not nest")
     if isRemovalNoted { try forgetRemovals() }
     isInTransaction = true
   }
@@ -289,6 +292,9 @@ public struct LogStore: ~Copyable, Sendable {
   /// Makes everything since `begin` durable. When it throws, no entry of it is kept and `rollback` must be called; term
   /// and vote may be kept, which is no promise to anybody.
   public mutating func commit() throws(StorageError) {
+    assert(compacted.index <= last.index, "the log cannot end before it begins")
+    assert(
+      waiting.records.isEmpty || waiting.records.last?.index == last.index, "waiting entries are the end of the log")
     if waiting.isStateChanged {
       try connection.execute("COMMIT")
       waiting.isStateChanged = false

@@ -142,6 +142,7 @@ struct SegmentLog: ~Copyable, Sendable {
   /// Adds entries, which continue the log, and waits until they are on disk. All of them or none.
   mutating func append(_ records: [LogRecord]) throws(StorageError) {
     guard let end = records.last else { return }
+    assert(records[0].index == last.index + 1, "the owner checks that a batch continues the log")
     var size = 0
     for record in records { size += SegmentFormat.footprint(record.bytes.count) }
     try makeRoom(for: size)
@@ -149,6 +150,8 @@ struct SegmentLog: ~Copyable, Sendable {
     try clean(place)
     // Not the whole segment: while a second reference to its offsets lives, adding one copies all of them.
     let (file, salt, start) = (segments[place].file, segments[place].salt, segments[place].end)
+    assert(segments[place].written == start, "what a failed write has left is cleared before the next")
+    assert(segments[place].capacity == 0 || start + size <= segments[place].capacity, "a batch lies in one file")
     var bytes: [UInt8] = []
     bytes.reserveCapacity(size)
     var offsets: [UInt32] = []
@@ -157,6 +160,7 @@ struct SegmentLog: ~Copyable, Sendable {
       offsets.append(UInt32(start + bytes.count))
       SegmentFormat.append(record, distance: distance, salt: salt, to: &bytes)
     }
+    assert(bytes.count == size, "the room for a batch is made by its footprint")
     segments[place].written = max(segments[place].written, start + size)
     if try !appendToTail(bytes, of: segments[place]) {
       try file.write(bytes, at: start)
@@ -167,6 +171,7 @@ struct SegmentLog: ~Copyable, Sendable {
     segments[place].end += size
     segments[place].written = segments[place].end
     segments[place].last = last
+    assert(segments[place].next == last.index + 1, "each entry of a file has one offset")
     if segments[place].capacity > 0, start + size > segments[place].capacity / 2 { spare.prepare() }
   }
 
@@ -176,6 +181,7 @@ struct SegmentLog: ~Copyable, Sendable {
     // After a failure nobody knows what is there: the next write begins with a look.
     var writer = tail.take()
     if writer == nil { writer = try SegmentTail(of: segment.file, at: segment.end) }
+    assert(writer == nil || writer?.end == segment.end, "whatever else writes to the last file drops its tail")
     guard try writer?.append(bytes) == true else {
       hasTails = false
       return false
@@ -224,6 +230,7 @@ struct SegmentLog: ~Copyable, Sendable {
 
   /// Removes the entries from `index` on; `kept` is the last that stays.
   mutating func truncate(from index: UInt64, keeping kept: LogPosition) throws(StorageError) {
+    assert(kept.index + 1 == index, "the entry that stays last is the one before the cut")
     tail = nil
     while let segment = segments.last, segment.first >= index {
       try Files.remove(segment.file.path)

@@ -30,6 +30,7 @@ struct SegmentTail: Sendable {
   /// Adds bytes; they are on the disk when this returns.
   /// - Returns: false when the disk does not take blocks like these: nothing was written then.
   mutating func append(_ bytes: [UInt8]) throws(StorageError) -> Bool {
+    assert(begun.count == end % Self.blockBytes, "a direct write begins at the start of the last block")
     let filled = begun.count + bytes.count
     let size = (filled + Self.blockBytes - 1) & ~(Self.blockBytes - 1)
     if room.count < size + Self.blockBytes { room = [UInt8](repeating: 0, count: 2 * size + Self.blockBytes) }

@@ -94,6 +94,7 @@ public struct Plan: Sendable, Equatable {
     // Last: a profile may forbid anything.
     if case .profile = sandbox.seccomp { steps.append(.seccomp(logging: sandbox.logsRefusedCalls)) }
     steps.append(.execute(sandbox.command, useInit: sandbox.usesInit))
+    Self.assertOrder(of: steps)
     self.steps = try Self.adaptedToRuntime(steps, of: sandbox, hasTerminal: false)
     cloneNamespaces = sandbox.namespaces.subtracting([.cgroup, .user])
     limits = sandbox.limits
@@ -117,6 +118,22 @@ public struct Plan: Sendable, Equatable {
     hasOwnIDs = sandbox.userNamespace != nil
     filtering = sandbox.seccomp == .standard ? .seccomp(logging: sandbox.logsRefusedCalls) : nil
     filtersForeignABI = sandbox.allowsForeignABI && (sandbox.seccomp == .standard || sandbox.seccomp.isForContainers)
+  }
+
+  /// The orders that the sandbox rests on, whichever function adds a step.
+  private static func assertOrder(of steps: [Step]) {
+    func all(_ earlier: StepName, precede later: StepName) -> Bool {
+      !steps.drop { $0.name != later }.contains { $0.name == earlier }
+    }
+
+    assert(all(.cgroup, precede: .rootDirectory), "what a root costs is charged to its task")
+    assert(all(.mountPropagation, precede: .mount), "no mount of a task may reach the host by accident")
+    assert(all(.maskPath, precede: .pivot), "the covers of masked paths lie in the host's tree")
+    assert(all(.pivot, precede: .user), "a user's name is that of the task's own /etc/passwd")
+    assert(all(.resourceLimit, precede: .identity), "only root can raise a limit")
+    assert(all(.noNewPrivileges, precede: .landlock), "without that flag, only a privileged process can use Landlock")
+    assert(all(.identity, precede: .command), "the program is looked for with the task's rights")
+    assert(steps.contains(.gate) && steps.last?.name == .execute, "nothing is executed before the task is recorded")
   }
 
   /// What a child does that is to become a task later: the common steps alone.
@@ -161,7 +178,8 @@ public struct Plan: Sendable, Equatable {
 
   /// Whether a child that has taken another plan's common steps has taken this one's, and makes ahead what this one's task can use.
   public func canGoOn(from beginning: Plan) -> Bool {
-    canBegin && cloneNamespaces == beginning.cloneNamespaces && hasOwnIDs == beginning.hasOwnIDs
+    assert(beginning.steps.count == beginning.commonCount, "a waiting child has taken the common steps alone")
+    return canBegin && cloneNamespaces == beginning.cloneNamespaces && hasOwnIDs == beginning.hasOwnIDs
       && filtering == beginning.filtering && hasOwnDevices == beginning.hasOwnDevices
       && filtersForeignABI == beginning.filtersForeignABI && steps.prefix(commonCount).elementsEqual(beginning.steps)
   }

@@ -59,6 +59,7 @@ public struct UserNamespace: Sendable, Equatable, Hashable {
     var all: [Extent] = [Extent(id: 0, hostID: firstID, count: count)]
     guard firstHighID != 0, count < Self.highCount else { return all }
     all.append(Extent(id: count, hostID: firstHighID &+ count, count: Self.highCount - count))
+    assert(blocks.count <= Self.mostBlocks, "the search for a free place ends only if each block has one")
     var used: Set<Int> = []
     for block in blocks {
       // By its number, so that the tasks of an allocation agree on a block's host ids unless two blocks collide.

@@ -59,6 +59,7 @@ public struct IDRangePool: Sendable, Equatable {
         let number = Self.firstFree(places(in: ids, of: Self.rangeSize, avoiding: foreignIDs), from: next)
           ?? Self.firstFree(places(in: ids, of: Self.rangeSize, avoiding: []), from: next)
       else { return nil }
+      assert(number < count, "a range lies inside the pool")
       next = number + 1
       taken[allocation] = UserNamespace(firstID: firstID + UInt32(number) * Self.rangeSize)
     }

@@ -195,6 +195,7 @@ struct ConnectionCore {
     }
     guard deadline > now else { throw RPCError(.deadlineExceeded, "the call's deadline had already passed") }
     let stream = nextStream
+    assert(stream % 2 == (side == .initiator ? 1 : 0), "each side has its own half of the stream numbers")
     var state = StreamState(
       kind: kind, isOpener: true, deadline: deadline, sendWindow: peerWindow, receiveWindow: limits.windowBytes)
     let head = 7 + name.count
@@ -278,6 +279,9 @@ struct ConnectionCore {
     guard !isClosed, let place = streams.index(forKey: stream), !streams.values[place].endReceived else { return }
     streams.values[place].ungranted += count
     let ungranted = streams.values[place].ungranted
+    assert(
+      streams.values[place].receiveWindow + ungranted <= limits.windowBytes,
+      "a reader consumes only bytes that have arrived, so the window never grows")
     // Half a window at a time: often enough to keep the peer busy, seldom enough to cost nothing.
     if ungranted >= max(1, limits.windowBytes / 2) {
       FrameHeader(.window, length: 4, stream: stream).append(to: &outbox)
@@ -348,6 +352,7 @@ struct ConnectionCore {
   private mutating func receiveFrames(
     _ bytes: Span<UInt8>, _ start: Int, _ now: UInt64, _ events: inout [Event]
   ) throws(RPCError) -> Int {
+    assert(partial.isEmpty, "a frame that has begun is completed first")
     var offset = start
     while bytes.count - offset >= FrameHeader.byteCount, !isClosed {
       let header = try checkedHeader(bytes, offset)
@@ -398,6 +403,8 @@ struct ConnectionCore {
   private mutating func handle(
     _ header: FrameHeader, _ payload: Span<UInt8>, _ now: UInt64, _ events: inout [Event]
   ) throws(RPCError) {
+    assert(peer != nil, "frames are read only after the preface")
+    assert(payload.count == Int(header.length), "a frame is handled when it is whole")
     switch header.type {
     case .open: try handleOpen(header, payload, now, &events)
     case .data: try handleData(header, payload, &events)
@@ -583,6 +590,10 @@ struct ConnectionCore {
     guard let state = streams.removeValue(forKey: stream) else { return }
     messageBytes -= state.message.count
     if state.isOpener { openedByUs -= 1 } else { openedByPeer -= 1 }
+    assert(
+      streams.isEmpty ? messageBytes == 0 : messageBytes >= 0, "the bytes of unfinished calls go with their streams")
+    assert(
+      openedByUs + openedByPeer == streams.count, "each stream counts against the limit of the side that opened it")
   }
 
   private mutating func enqueue(_ stream: UInt64) {

@@ -36,11 +36,14 @@ struct StreamState {
   var canSend: Bool { pendingCount > 0 ? sendWindow > 0 : endQueued && !endSent }
 
   mutating func queue(_ bytes: [UInt8], end: Bool) {
+    assert(!endQueued, "nothing follows the end of a stream")
     endQueued = end
     if pending.isEmpty { pending = bytes } else { pending.append(contentsOf: bytes) }
   }
 
   mutating func sentDirectly(_ count: Int, end: Bool) {
+    assert(pendingCount == 0, "direct bytes would overtake the queued ones")
+    assert(count <= sendWindow, "a peer closes the connection if its window is exceeded")
     sendWindow -= count
     endQueued = end
     endSent = end
@@ -50,6 +53,7 @@ struct StreamState {
   mutating func produceFrame(into output: inout [UInt8], stream: UInt64, maxBytes: Int) {
     isQueued = false
     guard canSend else { return }
+    assert(!endSent, "no frame follows the one with the end flag")
     let count = min(pendingCount, sendWindow, maxBytes)
     let end = endQueued && count == pendingCount
     FrameHeader(.data, length: count, stream: stream, flags: end ? FrameHeader.endFlag : 0).append(to: &output)
@@ -66,6 +70,7 @@ struct StreamState {
   }
 
   private mutating func dropSent(_ count: Int) {
+    assert(count <= min(pendingCount, sendWindow), "a frame takes only queued bytes that the window allows")
     sent += count
     sendWindow -= count
     if sent == pending.count {

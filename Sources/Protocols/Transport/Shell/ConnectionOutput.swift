@@ -81,6 +81,7 @@ extension RPCConnection {
 
   private func finishOutput(_ bytes: [UInt8], _ from: Int, _ result: Int, _ events: inout [ConnectionCore.Event]) {
     state.withLock { state in
+      assert(state.sending, "the thread that took the output is the only one to send")
       state.output = bytes
       state.sent = from
       if result >= 0 {

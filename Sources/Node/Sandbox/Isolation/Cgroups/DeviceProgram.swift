@@ -34,6 +34,7 @@ public struct DeviceProgram: Sendable, Equatable {
     static let exit = Instruction(code: 0x95)
 
     var bytes: [UInt8] {
+      assert(destination <= 10 && source <= 10, "the machine has eleven registers, and both numbers share a byte")
       let jump = UInt16(bitPattern: offset)
       let value = UInt32(bitPattern: immediate)
       return [code, source << 4 | destination, UInt8(truncatingIfNeeded: jump), UInt8(truncatingIfNeeded: jump >> 8)]

@@ -650,6 +650,7 @@ extension Child {
   }
 
   mutating func pivot() throws(SystemError) {
+    assert(!isInRoot, "a child enters its root once")
     // Then helpers have changed the mounts.
     if !MountTree.hasMountSetattr { countProcessesAfresh() }
     let root = try rootFile()

@@ -91,8 +91,10 @@ extension SupervisorServer {
   }
 
   private func finish(_ task: SupervisedTask, _ status: WaitStatus?) {
+    assert(task.status.state == .running, "a task is finished once, after its first process has ended")
     forgetLogs(of: task)
     keptUsageFiles -= task.usageFiles?.count ?? 0
+    assert(keptUsageFiles >= 0, "the usage files of each task are counted once")
     task.usageFiles = nil
     unwatchMemory(of: task)
     if let failure = task.failure {
@@ -151,6 +153,7 @@ extension SupervisorServer {
 
   /// Takes over the tasks that an earlier supervisor, or this process before an upgrade, has written down.
   func adoptTasks() throws(SystemError) {
+    assert(tasks.isEmpty, "adoption comes before any start, because it kills the groups that no record names")
     let isSameBoot = try runtime.noteBoot()
     let hasEndedInOrder: Bool = try runtime.end.takeOrderlyEnd(isSameBoot: isSameBoot)
     for id in try runtime.taskIDs() {

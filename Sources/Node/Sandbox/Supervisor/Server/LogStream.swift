@@ -39,6 +39,7 @@ struct LogRotation: Equatable {
   ///
   /// - Parameter isAtLineEnd: the write was to stop at a line end, and did.
   mutating func wrote(_ count: Int64, isAtLineEnd: Bool = false) -> Bool {
+    assert(count <= room, "a write never takes a file beyond its limit")
     offset += count
     if offset < maxFileBytes && !isAtLineEnd { return false }
     advance()
@@ -185,11 +186,13 @@ final class LogStream {
   /// The next job for the writer thread: file (nil: throw away), offset, count, whether to stop at a line end, and the index
   /// that gets a mark.
   func nextJob(now: Int64) -> (file: Int32?, offset: Int64, count: Int, untilLineEnd: Bool, timeIndex: String?) {
+    assert(!isBusy, "two jobs of one stream would write at the same offset")
     if file < 0 && now >= discardUntil { openFile(now: now) }
     isDiscarding = file < 0 || now < discardUntil
     if isDiscarding { return (nil, 0, Self.bytesPerTurn, false, nil) }
 
     let count: Int = Int(min(rotation.nextCount, Int64(Self.bytesPerTurn)))
+    assert(count > 0, "a job that moves nothing means the end of the stream")
     let isMarked: Bool = marks.takeMark(offset: rotation.offset, maxFileBytes: rotation.maxFileBytes, now: now)
     return (file, rotation.offset, count, rotation.awaitsLineEnd, isMarked ? timeIndex(of: rotation.fileName) : nil)
   }
@@ -207,6 +210,7 @@ final class LogStream {
 
   /// Takes the result of the job that was made last.
   func finished(moved: Int, isAtLineEnd: Bool, errno: Errno?, now: Int64) {
+    assert(isBusy, "each job has one result")
     isBusy = false
     if let errno {
       if errno != .wouldBlock { noteFailure(now: now) }

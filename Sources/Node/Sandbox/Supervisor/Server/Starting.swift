@@ -283,9 +283,11 @@ extension SupervisorServer {
 
   /// Writes the task down, while its child builds the sandbox, and then lets the child become the task.
   private func letGo(_ task: SupervisedTask, _ plan: Plan) throws(SystemError) {
+    assert(task.status.state == .starting, "no command runs before its task is recorded")
     guard let report = task.report else { return }
     task.record.startedNanoseconds = Clock.realtimeNanoseconds
     try task.openLogs()
+    assert(task.record.spec.sandbox.files.isEmpty, "initial files hold secrets, which no record may have")
     try task.directory.create(task.record)
 
     // As in Nomad, the log files exist before the task, which may open them at once.

@@ -11,11 +11,22 @@ final class SupervisedTask {
     /// The first process has ended; what is left in the cgroup is being killed.
     case ending(WaitStatus?, since: Int64)
     case ended(TaskExit)
+
+    fileprivate var order: Int {
+      switch self {
+      case .starting: 0
+      case .running: 1
+      case .ending: 2
+      case .ended: 3
+      }
+    }
   }
 
   var record: TaskRecord
   let directory: TaskDirectory
-  var phase: Phase
+  var phase: Phase {
+    didSet { assert(phase.order >= oldValue.order, "a task never goes back: a restart is a new task") }
+  }
   /// nil once the process has been reaped, or when it was gone before we came.
   var process: OpenProcess?
   /// The parent of `process`, for a task without an init. While there is one, its end is watched instead.
