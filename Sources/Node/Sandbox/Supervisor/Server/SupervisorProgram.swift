@@ -157,7 +157,8 @@ public enum SupervisorProgram {
       arguments: [
         "serai-supervisor", "-runtime", options.runtime, "-cgroup", options.cgroup, "-inherited",
         "\(server.lock.descriptor.number),\(server.listener.socket.descriptor.number)",
-      ] + SupervisorLauncher.idleArguments(options.idleMilliseconds),
+        "-idle", "\(options.idleMilliseconds)",
+      ],
       environment: ["PATH=/usr/sbin:/usr/bin:/sbin:/bin"])
   }
 
