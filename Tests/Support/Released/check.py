@@ -6,7 +6,7 @@ import json
 import sys
 import time
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
@@ -25,7 +25,7 @@ class Agent:
         data = None if body is None else json.dumps(body).encode()
         request = urllib.request.Request(self.address + path, data, {"X-Nomad-Token": MANAGEMENT_TOKEN})
         with self.opener.open(request, timeout=60) as response:
-            return response.read().decode() if path.startswith("/v1/client/fs/") else json.load(response)
+            return response.read().decode() if path.startswith(("/v1/client/fs/", "/v1/client/volume/")) else json.load(response)
 
 
 def losses(expected: Any, actual: Any, place: str) -> Iterator[str]:
@@ -50,24 +50,63 @@ def check_answers(agent: Agent, answers: dict[str, Any]) -> Iterator[str]:
             yield f"{path}: {error}"
 
 
-def check_files(agent: Agent, script: str, completed: dict[str, int]) -> Iterator[str]:
-    """Runs a script in a copy of the job `writer`, which has the stored image and volumes. Queued jobs get their node too."""
+def make_node_eligible(agent: Agent) -> None:
     (node,) = agent.call("/v1/nodes")
     agent.call(f"/v1/node/{node['ID']}/eligibility", {"Eligibility": "eligible"})
+
+
+def await_value(expected: Any, look: Callable[[], Any], place: str) -> Iterator[str]:
+    deadline = time.monotonic() + JOB_TIME_LIMIT
+    while True:
+        try:
+            actual = look()
+        except OSError as error:
+            actual = error
+        if actual == expected:
+            return
+        if time.monotonic() > deadline:
+            yield f"{place}: expected {expected!r}, got {actual!r}"
+            return
+        time.sleep(0.1)
+
+
+def allocations_of(agent: Agent, job: str, status: str) -> list[str]:
+    """Includes those of the job's children."""
+    allocations = agent.call("/v1/allocations?task_states=false")
+    return [each["ID"] for each in allocations if each["JobID"].partition("/")[0] == job and each["ClientStatus"] == status]
+
+
+def check_completed(agent: Agent, completed: dict[str, int]) -> Iterator[str]:
+    def counts() -> dict[str, int]:
+        return {job: len(allocations_of(agent, job, "complete")) for job in completed}
+
+    yield from await_value(completed, counts, "complete allocations")
+
+
+def check_files(agent: Agent, script: str, completed: dict[str, int]) -> Iterator[str]:
+    """Runs a script in a copy of the job `writer`, which has the stored image and volumes. Queued jobs get their node too."""
+    make_node_eligible(agent)
 
     reader = agent.call("/v1/job/writer") | {"ID": "reader", "Name": "reader"}
     reader["TaskGroups"][0]["Tasks"][0]["Config"]["args"] = [script]
     agent.call("/v1/jobs", {"Job": reader})
+    yield from check_completed(agent, completed)
 
-    deadline = time.monotonic() + JOB_TIME_LIMIT
-    while True:
-        allocations = agent.call("/v1/allocations?task_states=false")
-        jobs = [each["JobID"].partition("/")[0] for each in allocations if each["ClientStatus"] == "complete"]
-        counts = {job: jobs.count(job) for job in completed}
-        if counts == completed or time.monotonic() > deadline:
-            break
-        time.sleep(0.1)
-    yield from losses(completed, counts, "complete allocations of")
+
+def check_resumed(agent: Agent, files: dict[str, list[str]], completed: dict[str, int], volumes: dict[str, str]) -> Iterator[str]:
+    """Lets the jobs that wait for the node go on. `files` has, by `JOB/PATH`, the text in each running allocation."""
+
+    def texts(place: str) -> list[str]:
+        job, _, path = place.partition("/")
+        return [agent.call(f"/v1/client/fs/cat/{each}?path={path}").strip() for each in allocations_of(agent, job, "running")]
+
+    def exported() -> dict[str, str]:
+        return {volume: text for volume, text in volumes.items() if text in agent.call(f"/v1/client/volume/{volume}/export")}
+
+    yield from await_value(volumes, exported, "texts in volumes")
+    make_node_eligible(agent)
+    yield from await_value(files, lambda: {place: texts(place) for place in files}, "files of running allocations")
+    yield from check_completed(agent, completed)
 
 
 def main() -> int:
@@ -87,6 +126,8 @@ def main() -> int:
     problems = list(check_answers(agent, answers))
     if (sample / "reader.json").exists() and not options.restored:
         problems += check_files(agent, **json.loads((sample / "reader.json").read_text()))
+    if (sample / "resumed.json").exists() and not options.restored:
+        problems += check_resumed(agent, **json.loads((sample / "resumed.json").read_text()))
 
     print(*problems, f"{len(answers)} answers checked, {len(problems)} problems", sep="\n")
     return 1 if problems else 0
