@@ -133,7 +133,7 @@ let modules: [Target] = [
   module("Protocols/TLS", ["CGnuTLS"]),
   module("Protocols/JWT", ["BaseEncoding", "CGnuTLS", "Codec", "TLS"]),
   module("Protocols/Transport", ["Async", "CNet", "Codec", "Linux", "Net", "TLS"]),
-  module("Protocols/GRPC", ["CNet", "CNghttp2", "Codec", "Linux", "Net", "TLS"]),
+  module("Protocols/GRPC", ["BaseEncoding", "CNet", "CNghttp2", "Codec", "Linux", "Net", "TLS"]),
   module(
     "Protocols/HTTP",
     [
@@ -143,9 +143,10 @@ let modules: [Target] = [
 
   module("Languages/YAML", ["CYAML"]),
   module("Languages/Cron", ["BaseEncoding"]),
-  module("Languages/RegularExpression"),
+  module("Languages/RegularExpression", ["BaseEncoding"]),
   module("Languages/HCL", ["BaseEncoding", "Codec", "Digests", "RegularExpression", "YAML"]),
-  module("Languages/TemplateEngine", ["BaseEncoding", "Codec", "Digests", "Net", "RegularExpression", "TLS", "YAML"]),
+  module(
+    "Languages/TemplateEngine", ["BaseEncoding", "CZ", "Codec", "Digests", "Net", "RegularExpression", "TLS", "YAML"]),
   module("Languages/FilterExpression", ["Codec", "RegularExpression"]),
   module("Languages/Jobspec", ["Codec", "HCL", "Model"]),
 
@@ -194,7 +195,7 @@ let modules: [Target] = [
 
   module(
     "Node/Drivers/Artifact",
-    ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Digests", "FileTrees", "HTTP", "Linux", "Net"]),
+    ["AWS", "Async", "BaseEncoding", "CArchive", "CZ", "Codec", "Digests", "FileTrees", "HTTP", "Linux", "Net"]),
   module(
     "Node/Drivers/Images",
     ["Artifact", "Async", "BaseEncoding", "CArchive", "Codec", "Digests", "FileTrees", "HTTP", "Linux", "Net"]),
@@ -241,7 +242,7 @@ let modules: [Target] = [
 
   module("Node/Network/Netlink", ["CNetlink", "Linux", "Net"]),
   module("Node/Network/CNI", ["Async", "CNIPlugins", "Codec", "Linux", "Net", "Netlink"]),
-  module("Node/Network/ProxyConfig", ["Codec", "Linux"]),
+  module("Node/Network/ProxyConfig", ["BaseEncoding", "Codec", "Linux"]),
   module(
     "Node/Network/Proxy", ["Async", "CGnuTLS", "CNet", "CNghttp2", "Codec", "Linux", "Log", "Net", "ProxyConfig"]),
   module(
@@ -317,9 +318,9 @@ let modules: [Target] = [
   module(
     "Interface/API",
     [
-      "ACL", "Async", "Client", "Codec", "ConsulAPI", "Digests", "Explain", "FilterExpression", "Gossip", "HCL", "HTTP",
-      "Images", "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Net", "Scheduler", "Server",
-      "Services", "State", "TLS", "Telemetry", "Transfer", "Transport", "Volumes", "Workload",
+      "ACL", "Async", "BaseEncoding", "Client", "Codec", "ConsulAPI", "Digests", "Explain", "FilterExpression",
+      "Gossip", "HCL", "HTTP", "Images", "Jobspec", "Lifecycle", "Linux", "Log", "Login", "Membership", "Model", "Net",
+      "Scheduler", "Server", "Services", "State", "TLS", "Telemetry", "Transfer", "Transport", "Volumes", "Workload",
     ]),
   module(
     "Interface/Agent",
@@ -332,8 +333,8 @@ let modules: [Target] = [
   module(
     "Interface/CommandLine",
     [
-      "ACL", "Artifact", "Async", "CCommit", "Codec", "ConsulAPI", "Drivers", "Explain", "FilterExpression", "HCL",
-      "HTTP", "Images", "Jobspec", "Linux", "Log", "Model", "Net", "Server", "TLS", "TemplateEngine", "VaultAPI",
+      "ACL", "Artifact", "Async", "BaseEncoding", "CCommit", "Codec", "ConsulAPI", "Cron", "FilterExpression", "HCL",
+      "HTTP", "Images", "Jobspec", "Linux", "Log", "Model", "Net", "TLS", "TemplateEngine", "VaultAPI",
     ]),
 
   module("CNIPlugins", ["Codec", "Linux", "Net", "Netlink"], path: "cni-plugins/Plugins"),
@@ -353,7 +354,7 @@ let orderedByUse: [LinkerSetting] = [
 ]
 
 let executables: [Target] = [
-  program("serai", ["Agent", "CJemalloc", "CommandLine"], linker: orderedByUse),
+  program("serai", ["Agent", "CJemalloc", "Codec", "CommandLine", "Drivers", "Model", "Server"], linker: orderedByUse),
   program("serai-device-nvidia", ["NVIDIA"]),
   program("serai-proxy", ["Proxy"]),
   program("serai-supervisor", ["Supervisor"], linker: staticInRelease),
@@ -426,14 +427,14 @@ let testTargets: [Target] = [
   tests(
     "Languages/TemplateEngineTests", ["Codec", "TemplateEngine", "TemplateOracleProtocol", "TestKit", "TestOracles"]),
 
-  tests("Core/RaftTests", ["Linux", "Promises", "Raft", "Simulation", "TestKit"]),
+  tests("Core/RaftTests", ["Linux", "Raft", "TestKit"]),
   tests(
     "Core/ReplicaTests",
     ["Codec", "Explain", "Model", "PlanValidation", "Raft", "Replica", "Scheduler", "State", "TestJobfiles", "TestKit"]),
   tests("Core/NotifierTests", ["Codec", "Notifier", "TestKit"]),
   tests("Core/GossipTests", ["Gossip", "TestKit"]),
   tests("Core/ACLTests", ["ACL", "Model"]),
-  tests("Core/AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "Simulation", "State", "TestJobfiles"]),
+  tests("Core/AutoscalerTests", ["Autoscaler", "Codec", "Model", "Scheduler", "State", "TestJobfiles"]),
   tests("Core/StateTests", ["Codec", "Model", "State", "TestKit"]),
   tests("Core/ModelTests", ["Codec", "Model", "TestKit"]),
   tests(
@@ -468,7 +469,7 @@ let testTargets: [Target] = [
   tests(
     "Node/Allocations/WorkloadTests",
     ["Codec", "Drivers", "Isolation", "Linux", "Model", "Supervisor", "TestKit", "Workload"]),
-  tests("Node/Allocations/LifecycleTests", ["Codec", "Drivers", "Lifecycle", "Model", "TestJobfiles"]),
+  tests("Node/Allocations/LifecycleTests", ["Codec", "DriverValues", "Lifecycle", "Model", "TestJobfiles"]),
   tests("Node/Allocations/RunnerTests", ["Codec", "Linux", "Model", "Runner", "Storage", "TestKit"]),
   tests(
     "Node/Allocations/TemplatesTests",
@@ -551,6 +552,7 @@ let testTargets: [Target] = [
   tests(
     "SupervisorTests", ["Async", "Isolation", "IsolationAttempts", "Linux", "Supervisor", "TestKit"],
     path: "Tests/Isolation/SupervisorTests"),
+  tests("SimulatorTests", ["Linux", "Promises", "Simulation", "TestKit"], path: "Tests/Simulation/SimulatorTests"),
   tests(
     "OracleTests",
     [
@@ -586,8 +588,9 @@ func targets(neededBy roots: [String], among all: [Target], orUsed used: [String
 }
 
 // SwiftPM compiles a target again only when a direct dependency has changed, but the layout of a struct also comes from those
-// below. So it is told of them all.
-let importedTargets: [[Target]] = allTargets.map { targets(neededBy: [$0.name], among: allTargets, orUsed: [:]) }
+// below. So it is told of them all. `make check` reads these lists from `swift package dump-package`, with `usedByTests` added.
+let alsoListed: [String: [String]] = Context.environment["SERAI_LIST_USED"] == nil ? [:] : usedByTests
+let importedTargets: [[Target]] = allTargets.map { targets(neededBy: [$0.name], among: allTargets, orUsed: alsoListed) }
 for (target, imported) in zip(allTargets, importedTargets) where !target.dependencies.isEmpty {
   target.dependencies = imported.filter { $0 !== target }.map { .init(stringLiteral: $0.name) }
 }
