@@ -521,7 +521,7 @@ let testTargets: [Target] = [
   tests(
     "Interface/APITests",
     [
-      "ACL", "API", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Server", "State", "TestKit",
+      "ACL", "API", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Replica", "Server", "State", "TestKit",
       "Transport",
     ]),
   tests(

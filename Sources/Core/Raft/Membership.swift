@@ -132,12 +132,11 @@ public struct Membership: Hashable, Sendable {
 
   // MARK: bytes
 
-  /// The oldest version of the bytes that can hold this configuration: 2 when somebody was taken out for good.
-  public var format: UInt8 { removed.isEmpty ? 1 : 2 }
+  /// The version of its bytes: 2 when somebody was taken out for good.
+  private var format: UInt8 { removed.isEmpty ? 1 : 2 }
 
   /// For a log entry: a version, the joint flag, then id, role, outgoing flag, and address of each member; in version 2
-  /// also id and life of each server that was taken out. The older version is written wherever it can be, so that servers
-  /// which know no other can read it.
+  /// also id and life of each server that was taken out.
   public var encoded: [UInt8] {
     var bytes: [UInt8] = [format, isJoint ? 1 : 0]
     bytes.append(contentsOf: littleEndian(UInt64(members.count), 2))

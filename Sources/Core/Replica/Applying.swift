@@ -32,10 +32,7 @@ extension Replica {
       reports.limitTimes(to: instant.wall)
       entry = .allocationClientUpdates(reports)
     }
-    if case .unreadable(_, let common, _)? = formatFailure(entry) {
-      entry = entry.withoutOptionalFields(newerThan: common)
-      if let failure = formatFailure(entry) { return failure }
-    }
+    if let failure = formatFailure(entry) { return failure }
     let bytes = entry.encoded(at: instant.wall)
     guard bytes.count <= configuration.maximumEntryBytes else {
       return .tooLarge(bytes: bytes.count, limit: configuration.maximumEntryBytes)

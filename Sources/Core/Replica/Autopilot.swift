@@ -217,10 +217,8 @@ public struct Autopilot: Sendable {
 
   private func arrival(_ membership: Membership, _ servers: [AutopilotServer]) -> Decision? {
     for server in servers where server.state == .alive && server.mayJoin && membership.member(server.id) == nil {
-      // Whoever was taken out stays out until its process begins anew, whoever leads; and nobody is taken in who can't
-      // read what is in the log.
-      let wasRemoved = membership.removed.contains { $0.id == server.id && $0.life == server.life }
-      if wasRemoved || server.logFormat < membership.format { continue }
+      // Whoever was taken out stays out until its process begins anew, whoever leads.
+      if membership.removed.contains(where: { $0.id == server.id && $0.life == server.life }) { continue }
       return Decision(
         membership: membership.with(
           membership.members + [Member(id: server.id, address: server.address, role: .learner)]),

@@ -10,15 +10,12 @@ extension Replica {
     output.notices.append(Notice(.warning, "the wall clock jumped by \(step)"))
     duties.shift(by: step)
 
-    // By the time that an upgrade is complete, the timers that ran during this step are no longer the same.
-    if canCorrectClock { uncorrectedStep = (uncorrectedStep ?? .zero) + step }
+    if isLeading { uncorrectedStep = (uncorrectedStep ?? .zero) + step }
   }
 
   func needsClockCorrection(at now: Timestamp) -> Bool {
-    (uncorrectedStep != nil || state.reader.time.isAhead(of: now)) && canCorrectClock
+    (uncorrectedStep != nil || state.reader.time.isAhead(of: now)) && isLeading
   }
-
-  private var canCorrectClock: Bool { isLeading && allRead(LogFormat.clockCorrections) }
 
   /// - Returns: whether it has looked at the stored times.
   @discardableResult

@@ -40,7 +40,7 @@ public struct Replica: Sendable {
 
   var duties: Duties
   var outages: OutageWatch
-  var peerFormats: PeerFormats = PeerFormats()
+  var peerFormats: [ServerID: UInt8] = [:]
   /// The term in which this server leads and has begun its duties.
   var leadingTerm: UInt64?
   /// What is applied ahead and not committed, oldest first: `pending[settled...]`. What is held stands before it.
@@ -277,11 +277,7 @@ public struct Replica: Sendable {
     return duties.heartbeats.beat(node, nodes: state.reader.nodes.count, now: instant.wall)
   }
 
-  private var features: ClusterFeatures {
-    ClusterFeatures(
-      usesStandbys: configuration.duties.preparesUpdates && allRead(LogFormat.rollouts),
-      knowsReplacements: allRead(LogFormat.replacements))
-  }
+  private var features: ClusterFeatures { ClusterFeatures(usesStandbys: configuration.duties.preparesUpdates) }
 
   /// A copy of all that the scheduler decides by.
   public func dryRun(at now: Timestamp) -> DryRun {

@@ -66,9 +66,6 @@ public enum HostVolumePlacement {
       if !volume.pluginID.isEmpty, node.attributes[HostVolumeRPC.attribute(ofPlugin: volume.pluginID)] == nil {
         return "without the plugin \"\(volume.pluginID)\""
       }
-      if volume.move != nil, node.attributes[HostVolumeMove.nodeAttribute] == nil {
-        return "of a release that cannot move volumes"
-      }
       return constraints.first { !$0.holds(on: node, comparing: &comparison) }.map {
         "failing the constraint \($0.text)"
       }

@@ -345,8 +345,7 @@ extension SchedulingRun {
       placement.canary = request.isCanary
       placement.rescheduleTracker = request.rescheduleTracker
       placement.outsideDeployment = !isDeployed
-      placement.isStandby =
-        request.replacement.map(prepares) == true && columns.nodes[choice.slot]?.value.takesStandbys == true
+      placement.isStandby = request.replacement.map(prepares) == true
 
       // The old allocation runs until its standby is ready, and for good if that fails: no other instance may take its place yet.
       let staysCounted: Bool = placement.isStandby && requirement.keepsApart && incumbent?.slot != choice.slot

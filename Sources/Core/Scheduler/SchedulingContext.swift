@@ -1,17 +1,14 @@
 public import Codec
 public import State
 
-/// What every server of the cluster supports and has switched on.
+/// What the leader's configuration has switched on.
 public struct ClusterFeatures: Sendable {
   /// Whether replacements are prepared before what they replace is stopped.
   public let usesStandbys: Bool
-  /// Whether the log can say that an allocation waits for another node or a disk, overlaps its replacement or changes its size.
-  public let knowsReplacements: Bool
 
   /// Has no default values, so that a dry run cannot forget a feature.
-  public init(usesStandbys: Bool, knowsReplacements: Bool) {
+  public init(usesStandbys: Bool) {
     self.usesStandbys = usesStandbys
-    self.knowsReplacements = knowsReplacements
   }
 }
 

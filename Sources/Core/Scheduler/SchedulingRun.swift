@@ -202,8 +202,7 @@ struct SchedulingRun {
       nodePlaces[node] = plan.nodes.count
       plan.nodes.append(node)
     }
-    placement.awaitsDisk =
-      group.keepsData && features.knowsReplacements && columns.nodes[choice.slot]?.value.followsDiskOrders == true
+    placement.awaitsDisk = group.keepsData
     placement.diskOverheadMB = Int(choice.demand.disk - Demand.disk(of: group))
     placement.ports = choice.granted.ports
     placement.grants = choice.granted.grants

@@ -5,7 +5,7 @@ public import Model
 /// servers know why they stopped it.
 extension StoredAllocation {
   /// Why it has ended; nil until then.
-  public var endCause: EndCause? { endCause(given: reportedEndCause, clientStatus, clientDescription) }
+  public var endCause: EndCause? { endCause(given: reportedEndCause, clientStatus) }
 
   /// Whether its work is done. A stop that came too late to cut the work short does not change that.
   public var hasSucceeded: Bool { endCause?.isSuccess == true }
@@ -14,18 +14,16 @@ extension StoredAllocation {
   public var wasInterrupted: Bool { endCause == .interrupted || endCause == .lost }
 
   /// Why the servers stopped it; nil if they have not, or have evicted it.
-  public var stopReason: StopReason? {
-    desiredStatus == .stop ? plannedStopReason ?? LegacyText.stopReason(desiredDescription) : nil
-  }
+  public var stopReason: StopReason? { desiredStatus == .stop ? plannedStopReason : nil }
 
   /// What `endCause` is by a report that is not applied yet.
   public func endCause(after report: AllocationStatusChange) -> EndCause? {
-    endCause(given: report.endCause, report.clientStatus, report.clientDescription)
+    endCause(given: report.endCause, report.clientStatus)
   }
 
-  private func endCause(given code: EndCause?, _ status: AllocationClientStatus, _ description: String) -> EndCause? {
+  private func endCause(given code: EndCause?, _ status: AllocationClientStatus) -> EndCause? {
     guard status.isTerminal else { return nil }
-    let reported: EndCause? = code ?? LegacyText.endCause(status, description, desired: desiredStatus)
+    let reported: EndCause? = code ?? EndCause(status, desired: desiredStatus)
 
     // Workers often fail as their launcher leaves. Its result is theirs.
     if plannedStopReason == .leaderEnded, reported != .succeeded { return .leaderEnded }

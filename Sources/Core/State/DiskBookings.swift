@@ -15,10 +15,6 @@ extension StoredAllocation {
   }
 }
 
-extension PlanResult {
-  var booksDiskOverhead: Bool { placements.contains { $0.diskOverheadMB != 0 } }
-}
-
 extension StateReader {
   /// Returns the ended allocations of a job whose disks are kept.
   public func keptDisks(ofJob job: JobKey) -> [StoredAllocation] {

@@ -5,7 +5,7 @@ import Model
 ///
 /// Entries carry differences: a plan names allocations by ids, places and numbers, never whole jobs. In the log an entry
 /// is its kind (`LogRecord.kind`), the leader's clock as eight little-endian bytes, and the `Binary` of its payload; new
-/// fields take new tags, which older servers pass over. A server stops at a kind that it does not know, so a leader
+/// fields take new tags, which a server passes over if it does not know them. A server stops at a kind that it does not know, so a leader
 /// proposes an entry only when all servers read its `format`.
 ///
 /// What comes often is small and lies in the entry itself; the large payloads lie behind a reference, as every entry would
@@ -62,103 +62,65 @@ public enum LogEntry: Sendable, Equatable {
   indirect case restoreEnd(RestoreEnd)
 
   /// The newest log format that this version reads and writes.
-  ///
-  /// - 1: entry kinds 0 to 28.
-  /// - 2: a Raft configuration can name servers that were removed. Release 0.1 reads up to this format.
-  /// - 3: a stopped job keeps its source; a transition can have `migrateDisablePlacement`. Release 0.2 reads up to this format.
-  /// - 4: all that release 0.2 cannot store. Release 0.3 reads up to this format.
-  /// - 5: codes for why allocations and deployments end, the order of reports, clock corrections, disks, and when a dependency was tried again.
-  ///   Release 0.4 reads up to this format.
-  /// - 6: all that release 0.4 cannot store.
   public static let newestFormat: UInt8 = 6
 
-  /// The number that the log stores for this case.
-  public var kind: UInt8 { identity.kind }
-
   /// The oldest log format whose readers can apply this entry.
-  public var format: UInt8 { identity.format }
+  ///
+  /// A new kind needs a format that no release has read before, and so does a new field that a server must not ignore. Raise
+  /// `newestFormat`, and return it here for the entries that have the kind or the field.
+  public var format: UInt8 { releasedFormat }
 
-  /// A kind's number is never reused. A new kind needs a format that no release has read before: raise `newestFormat`. So does
-  /// a new field that an older server must not ignore: name the newer format when the payload has that field.
-  private var identity: (kind: UInt8, format: UInt8) {
+  /// The number that the log stores for this case. It is never reused.
+  public var kind: UInt8 {
     switch self {
-    case .noOperation: (kind: 0, format: 1)
-    case .jobRegistration(let value) where value.job.usesLeaderOrCheckpoints: (kind: 1, format: 5)
-    case .jobRegistration(let value) where value.job.setsPreparationMode: (kind: 1, format: 5)
-    case .jobRegistration(let value) where value.job.usesReplacementOptions: (kind: 1, format: 5)
-    case .jobRegistration(let value)
-    where value.forcesVersion || value.job.hasPinnedImages || value.job.usesBatchOptions: (kind: 1, format: 4)
-    case .jobRegistration(let value) where value.job.multiregion != nil: (kind: 1, format: 3)
-    case .jobRegistration(let value):
-      (kind: 1, format: value.job.usesCSI || value.job.taskGroups.contains(where: \.needsConsulServices) ? 3 : 1)
-    case .jobDeregistration(let value): (kind: 2, format: value.keepsSubmission ? 3 : 1)
-    case .jobStability: (kind: 3, format: 1)
-    case .jobVersionTagging: (kind: 4, format: 1)
-    case .nodeRegistration: (kind: 5, format: 1)
-    case .nodeDeregistration: (kind: 6, format: 1)
-    case .nodeStatusUpdate: (kind: 7, format: 1)
-    case .nodeEligibilityUpdate: (kind: 8, format: 1)
-    case .nodeDrainUpdate: (kind: 9, format: 1)
-    case .evaluationUpdate: (kind: 10, format: 1)
-    case .planResult(let value) where value.booksDiskOverhead: (kind: 11, format: 6)
-    case .planResult(let value) where !value.rollouts.isEmpty: (kind: 11, format: 6)
-    case .planResult(let value) where value.needsFormat5: (kind: 11, format: 5)
-    case .planResult(let value) where value.dependencies != nil || !value.gangVariables.isEmpty: (kind: 11, format: 4)
-    case .planResult(let value): (kind: 11, format: value.placements.contains(where: \.isStandby) ? 4 : 1)
-    case .templateOrders(let value) where value.keepsDecisions || !value.triedWhileDown.isEmpty: (kind: 79, format: 6)
-    case .templateOrders(let value): (kind: 79, format: value.needsFormat5 ? 5 : 4)
-    case .diskChange: (kind: 86, format: 5)
-    case .allocationClientUpdates(let value) where value.updates.contains(where: \.needsFormat5): (kind: 12, format: 5)
-    case .allocationClientUpdates(let value): (kind: 12, format: value.updates.contains { $0.condition != nil } ? 4 : 1)
-    case .allocationTransitions(let value) where value.grantsRestart != nil: (kind: 13, format: 6)
-    case .allocationTransitions(let value)
-    where value.transition.maxParallel != nil || value.transition.targetNodeID != nil: (kind: 13, format: 5)
-    case .allocationTransitions(let value) where value.transition.prepare != nil: (kind: 13, format: 4)
-    case .allocationTransitions(let value): (kind: 13, format: value.transition.migrateDisablePlacement == nil ? 1 : 3)
-    case .deploymentStatusUpdates(let value) where value.updates.contains(where: \.needsFormat5): (kind: 14, format: 5)
-    case .deploymentStatusUpdates(let value): (kind: 14, format: value.updates.allSatisfy(\.failures.isEmpty) ? 1 : 4)
-    case .deploymentPromotion: (kind: 15, format: 1)
-    case .deploymentHealth(let value) where value.update?.needsFormat5 == true: (kind: 16, format: 5)
-    case .deploymentHealth(let value): (kind: 16, format: value.update?.failures.isEmpty == false ? 4 : 1)
-    case .hostVolumeChange(let value) where value.volume?.move?.sizeMB ?? 0 != 0: (kind: 66, format: 6)
-    case .hostVolumeChange(let value): (kind: 66, format: value.volume?.needsFormat5 == true ? 5 : 3)
-    case .namespaceUpsert(let value) where value.namespaces.contains(where: \.needsFormat5): (kind: 17, format: 5)
-    case .namespaceUpsert(let value): (kind: 17, format: value.namespaces.contains(where: \.hasLimits) ? 4 : 1)
-    case .quotaChange(let value): (kind: 80, format: value.quota.needsFormat5 ? 5 : 4)
-    case .namespaceDeletion: (kind: 18, format: 1)
-    case .aclChange: (kind: 29, format: 3)
-    case .replication(let value)
-    where value.upserts.namespaces.contains(where: \.needsFormat5)
-      || value.upserts.quotas.contains(where: \.needsFormat5):
-      (kind: 78, format: 5)
-    // An older server drops a pool's `nodeIdentityTTL`, which the next leader that knows it copies again.
-    case .replication(let value):
-      (kind: 78, format: !value.upserts.quotas.isEmpty || value.upserts.namespaces.contains(where: \.hasLimits) ? 4 : 3)
-    case .nodePoolUpsert(let value):
-      (kind: 19, format: value.pools.contains { $0.nodeIdentityTTL != .zero } ? 4 : 1)
-    case .nodePoolDeletion: (kind: 20, format: 1)
-    case .authMethodUpsert: (kind: 40, format: 3)
-    case .authMethodDeletion: (kind: 41, format: 3)
-    case .bindingRuleUpsert: (kind: 42, format: 3)
-    case .bindingRuleDeletion: (kind: 43, format: 3)
-    case .schedulerConfiguration(let value): (kind: 21, format: value.configuration.batchQueue == nil ? 1 : 4)
-    case .reaping: (kind: 22, format: 1)
-    case .childJobLaunch: (kind: 23, format: 1)
-    case .jobScaling: (kind: 24, format: 1)
-    case .clusterScaling: (kind: 67, format: 3)
-    case .csiVolumeUpsert: (kind: 53, format: 3)
-    case .csiVolumeRemoval: (kind: 54, format: 3)
-    case .csiClaimChange: (kind: 55, format: 3)
-    case .runRecording: (kind: 63, format: 3)
-    case .variableChange(let value) where value.needsFormat5: (kind: 25, format: 5)
-    case .variableChange(let value): (kind: 25, format: value.keepsModifyIndex ? 4 : 1)
-    case .signingKeyChange: (kind: 47, format: 3)
-    case .meshAuthorityChange: (kind: 71, format: 3)
-    case .intentionChange: (kind: 72, format: 3)
-    case .autopilotConfiguration: (kind: 26, format: 1)
-    case .clockCorrection: (kind: 85, format: 5)
-    case .restorePiece: (kind: 27, format: 1)
-    case .restoreEnd: (kind: 28, format: 1)
+    case .noOperation: 0
+    case .jobRegistration: 1
+    case .jobDeregistration: 2
+    case .jobStability: 3
+    case .jobVersionTagging: 4
+    case .nodeRegistration: 5
+    case .nodeDeregistration: 6
+    case .nodeStatusUpdate: 7
+    case .nodeEligibilityUpdate: 8
+    case .nodeDrainUpdate: 9
+    case .evaluationUpdate: 10
+    case .planResult: 11
+    case .templateOrders: 79
+    case .diskChange: 86
+    case .allocationClientUpdates: 12
+    case .allocationTransitions: 13
+    case .deploymentStatusUpdates: 14
+    case .deploymentPromotion: 15
+    case .deploymentHealth: 16
+    case .hostVolumeChange: 66
+    case .namespaceUpsert: 17
+    case .quotaChange: 80
+    case .namespaceDeletion: 18
+    case .aclChange: 29
+    case .replication: 78
+    case .nodePoolUpsert: 19
+    case .nodePoolDeletion: 20
+    case .authMethodUpsert: 40
+    case .authMethodDeletion: 41
+    case .bindingRuleUpsert: 42
+    case .bindingRuleDeletion: 43
+    case .schedulerConfiguration: 21
+    case .reaping: 22
+    case .childJobLaunch: 23
+    case .jobScaling: 24
+    case .clusterScaling: 67
+    case .csiVolumeUpsert: 53
+    case .csiVolumeRemoval: 54
+    case .csiClaimChange: 55
+    case .runRecording: 63
+    case .variableChange: 25
+    case .signingKeyChange: 47
+    case .meshAuthorityChange: 71
+    case .intentionChange: 72
+    case .autopilotConfiguration: 26
+    case .clockCorrection: 85
+    case .restorePiece: 27
+    case .restoreEnd: 28
     }
   }
 

@@ -51,7 +51,7 @@ public struct NodeColumns: Sendable {
   private var diskKept: [Int] = []
   /// MB of the volumes that the node is about to get.
   private var diskIncoming: [Int] = []
-  /// Nil for a client before 0.5.
+  /// Nil for a node whose record has none.
   package private(set) var diskPolicies: [DiskPolicy?] = []
   /// MB that allocations hold.
   public private(set) var diskUsed: [Int32] = []

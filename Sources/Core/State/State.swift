@@ -269,6 +269,7 @@ public struct State: Sendable {
 
   mutating func put(_ deployment: Deployment, _ changes: inout Changes) {
     var deployment = deployment
+    deployment.convertSentences()
     let old = reader.deployments[deployment.id]
     deployment.createIndex = old?.value.createIndex ?? reader.index
     deployment.modifyIndex = reader.index

@@ -54,7 +54,7 @@ public struct StoredAllocation: Sendable {
   public internal(set) var isStandby: Bool = false
   /// What its node said of its end, if it sent a code. Decisions read `endCause`.
   var reportedEndCause: EndCause?
-  /// Why the servers stopped it, if the plan had a code. Decisions read `stopReason`.
+  /// Why the servers stopped it, if they have. Decisions read `stopReason`.
   var plannedStopReason: StopReason?
   /// The score of its node in millionths, where none had to be chosen; -1 where `metric` has the scores. (An optional would
   /// take eight bytes more.)

@@ -16,7 +16,7 @@ extension StateReader {
     hostVolumesByDestination[node]?.compactMap { hostVolumes[$0.key]?.value } ?? []
   }
 
-  /// Returns the MB that a node has left for further volumes; nil for a client before 0.5, which does not say.
+  /// Returns the MB that a node has left for further volumes; nil if its record has no `DiskPolicy`.
   package func freeVolumeSpaceMB(on node: Node) -> Int? {
     guard DiskPolicy(of: node) != nil else { return nil }
     if let separate = DiskPolicy.separateVolumeSpaceMB(of: node) { return separate - bookedVolumeMB(on: node) }

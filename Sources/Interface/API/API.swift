@@ -184,11 +184,10 @@ public struct API: Sendable {
   private func answer(_ request: APIRequest, _ route: Route, _ outcome: inout RequestOutcome) async throws
     -> HTTPResponse
   {
-    // A server checks before it looks for a node: that would tell what exists, and an older client checks nothing.
+    // A server checks before it looks for a node: that would tell what exists.
     let checked: APIRequest? =
       context.server != nil && route.place.isNode ? try await admitted(request, route, &outcome) : nil
     if let connection = try await hop(for: route, request) {
-      if checked?.deferredRight != nil { try await requireTokenChecks(at: connection) }
       outcome.wasHandedOn = true
       let response: HTTPResponse = try await handOn(request, route, over: connection)
       return context.supervised(response, of: checked ?? request, route.right)
@@ -260,17 +259,6 @@ public struct API: Sendable {
   @inline(never) private func sendsTokenLater(_ request: APIRequest) async throws -> Bool {
     guard request.http.bearer.isEmpty, try request.flag("ws_handshake") else { return false }
     return await context.requiresRights
-  }
-
-  /// A request whose token is still to come goes only to a client that will check it.
-  private func requireTokenChecks(at connection: RPCConnection) async throws {
-    guard connection.peer?.role == .client else { return }
-    do throws(RPCError) {
-      _ = try await connection.call(method: ClientRPC.checksTokens, body: [], timeout: Server.requestTimeout)
-    } catch {
-      guard error.code == .unimplemented else { throw error }
-      throw APIError.denied("the node's client is too old to check a token: upgrade it, or send the token in a header")
-    }
   }
 
   private func handOn(_ request: APIRequest, _ route: Route, over connection: RPCConnection) async throws

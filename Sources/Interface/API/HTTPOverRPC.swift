@@ -1,4 +1,4 @@
-internal import Codec
+public import Codec
 internal import HTTP
 internal import Locks
 internal import Model
@@ -57,6 +57,15 @@ public enum HTTPOverRPC {
       v.field(1, "Name", &name)
       v.field(2, "Value", &value)
     }
+  }
+
+  /// Asks a server for its version, in the name of a registered node. This tells 0.5 from the releases before it.
+  public static func version(ofServer connection: RPCConnection, node: Identifier, secret: Identifier) async throws
+    -> String
+  {
+    let request = HTTPRequest(method: .get, target: try HTTPTarget(parsing: "/v1/agent/health"), remoteAddress: "")
+    let response = try await forward(request, over: connection, as: NodeCredential(id: node, secret: secret))
+    return response.headers["X-Serai-Version"] ?? ""
   }
 
   /// Hands a request on and answers with what comes back.

@@ -276,7 +276,7 @@ final class Agent: Sendable {
     let client = Client(configuration: configuration, endpoint: endpoint, store: store, log: logger)
     parts.withLock { ($0.client, $0.clientStore) = (client, store) }
     await client.addAttributes(certificates.published.attributes)
-    try await client.start()
+    try await client.start(askingVersion: HTTPOverRPC.version)
     ClientState.markInitialized(folder)
     if section.drain != nil, !settings.configuration.leaveOnInt, !settings.configuration.leaveOnTerm {
       logger.warn("client.drain_on_shutdown has no effect without leave_on_interrupt or leave_on_terminate")

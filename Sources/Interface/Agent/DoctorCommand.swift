@@ -75,14 +75,8 @@ public struct DoctorCommand {
   private func ask(_ way: [String: String]) throws -> LocalAgent {
     let answer = try JSON.decode(JSONValue.self, from: try get("/v1/agent/self", [:], way) ?? [])
     let configuration = try JSON.decode(AgentConfiguration.self, from: JSON.encode(answer["config"] ?? .null))
-    let isHere: Bool
-    if let instance = answer["stats"]?["serai"]?["instance"]?.stringValue {
-      isHere = instance == Installation.agentInstance(in: configuration.dataDir)
-    } else {
-      // An agent before 0.3 does not say which it is.
-      let host: String? = flags["address"]?.last.flatMap { HostPort.split(URLParts($0).hostAndPort)?.host }
-      isHere = !way.isEmpty || host.map { $0 == "localhost" || IPAddress($0)?.isLoopback == true } ?? true
-    }
+    let instance = answer["stats"]?["serai"]?["instance"]?.stringValue
+    let isHere = instance != nil && instance == Installation.agentInstance(in: configuration.dataDir)
     guard isHere, Installation.isAgentRunning(in: configuration.dataDir) else {
       throw ConfigurationError("the agent that answers does not run on this host")
     }

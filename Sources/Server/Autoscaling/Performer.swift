@@ -91,8 +91,7 @@ struct Performer: Sendable {
           do throws(RPCError) {
             return .success(try await server.clients.usage(of: own.map(\.id), on: node))
           } catch {
-            let why: String = error.code == .unimplemented ? "upgrade its agent" : error.message
-            return .failure(AutoscalerError("node \(own[0].nodeName) did not report its usage: \(why)"))
+            return .failure(AutoscalerError("node \(own[0].nodeName) did not report its usage: \(error.message)"))
           }
         }
       }

@@ -57,11 +57,6 @@ struct RPCMethod: Sendable {
       .measured("client.update_drain", "node.write"),
     ClientRPC.services: local(by: .node) { try await $0.nodeRPC.services($1) }
       .measured("service_registration.get_service", "service_registration.read"),
-    ClientRPC.catalogServices: local(by: .node) { (server, request) in
-      try await server.nodeQueries.catalogServices(request)
-    },
-    ClientRPC.catalogNodes: local(by: .node) { (server, request) in try await server.nodeQueries.catalogNodes(request)
-    },
     ClientRPC.followCatalog: stream(by: .node, reading: NodeCatalogRequest.self) { try await $0.catalog.serve($1, $2) },
     ClientRPC.catalogKeys: local(by: .node) { (server, request) in try await server.nodeQueries.catalogKeys(request) },
     ClientRPC.variables: local(by: .node) { (server, request: NodeVariablesRequest) in
@@ -115,9 +110,7 @@ struct RPCMethod: Sendable {
     RegionRPC.replicate: fromRegion { server, request, _ in try await server.replication.answerReplication(request) },
     RegionRPC.rollouts: fromRegion { server, query, _ in try await server.rollouts.answerRolloutQuery(query) },
     RegionRPC.mayDelete: fromRegion { try await $0.regions.answerDeletionQuery($1, from: $2) },
-    ServerRPC.consensus: stream(by: .server, reading: nil) {
-      try await $0.links.takeMessages($2, isTwoWay: $1.body == ServerRPC.twoWay)
-    },
+    ServerRPC.consensus: stream(by: .server, reading: nil) { try await $0.links.takeMessages($2) },
     ServerRPC.relayVolumeData: stream(by: .server, reading: HostVolumeDataRequest.self) {
       try await $0.volumeMoves.relayData($1.decoded(), isRelayed: true, to: $2)
     },

@@ -191,6 +191,7 @@ public final class Server: Subsystem {
       Task { await joining.reportDuplicate(change.member) }
       return
     }
+    if change.member.status == .alive, let refusal = change.member.refusal { logger.error(refusal) }
     links.apply(change)
     core.catalogNews.noteServers()
     Task { await core.poolChanged() }

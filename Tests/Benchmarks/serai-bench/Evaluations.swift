@@ -59,7 +59,7 @@ struct Evaluations {
         evaluation,
         in: waiting.context(
           for: JobKey(evaluation.namespace, evaluation.jobID),
-          in: ClusterSnapshot(state, now: time, features: .init(usesStandbys: false, knowsReplacements: false))),
+          in: ClusterSnapshot(state, now: time, features: .init(usesStandbys: false))),
         random: &random)
       times.add(Self.threadTime - began)
       guard result.plan.placements.count == count else {

@@ -44,7 +44,7 @@ final class PlayedClients: Sendable {
     node.status = .ready
     node.attributes = [
       "kernel.name": "linux", "cpu.arch": "amd64", "driver.exec": "1", "unique.hostname": "node-\(number)",
-      ServiceAttribute.consulServices: "true", Node.standbyAttribute: "1", WorkloadIdentity.nodeAttribute: "true",
+      WorkloadIdentity.nodeAttribute: "true",
     ]
     // A real host has about as many.
     for index in 0..<50 { node.attributes["played.attribute.\(index)"] = "a value of some length" }

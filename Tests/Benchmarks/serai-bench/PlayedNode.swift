@@ -47,7 +47,7 @@ final class PlayedNode: Sendable {
         updates: updates, hasAllocations: { false }, isReached: { _ in }), log: log)
     feed = CatalogFeed(servers: link, log: log)
     templates = TemplateCatalog(servers: link, feed: feed)
-    trust = link.meshTrust(omitsIntentions: true)
+    trust = link.meshTrust()
     owner.node.withLock { $0 = self }
   }
 

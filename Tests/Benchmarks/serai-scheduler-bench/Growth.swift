@@ -60,7 +60,7 @@ private func costOfBatchJob(count: Int) throws -> Int64 {
 
 /// A leader's state and duties, without a log. Its nodes do at once what they are told, and its clock stands still.
 private struct PlayedLeader {
-  private static let features: ClusterFeatures = .init(usesStandbys: true, knowsReplacements: true)
+  private static let features: ClusterFeatures = .init(usesStandbys: true)
   private static let now: Timestamp = .init(nanoseconds: 1_700_000_000_000_000_000)
 
   private(set) var state: State = .init()
@@ -75,7 +75,6 @@ private struct PlayedLeader {
     for node in makeNodes(nodes, random: &random, cpu: cpu, memory: 262_144) {
       var registration = NodeRegistration()
       registration.node = node
-      registration.node.attributes[Node.standbyAttribute] = "1"
       registration.node.computedClass = registration.node.computeClass()
       try apply(.nodeRegistration(registration))
     }

@@ -193,7 +193,7 @@ func blockedEvaluations(_ count: Int, nodes: Int) throws {
   /// Tries all that the queue has woken, without applying a plan.
   func attempts() -> Int {
     let snapshot: ClusterSnapshot = .init(
-      cluster.state, now: cluster.time, features: .init(usesStandbys: false, knowsReplacements: false))
+      cluster.state, now: cluster.time, features: .init(usesStandbys: false))
     var count: Int = 0
     while let attempt = queue.next(in: snapshot) {
       _ = queue.record(cluster.schedule(attempt.evaluation), of: attempt, cluster.reader)

@@ -75,7 +75,7 @@ struct SimulatedCluster {
     var waiting = WaitQueue()
     let context = waiting.context(
       for: JobKey(evaluation.namespace, evaluation.jobID),
-      in: ClusterSnapshot(state, now: time, features: .init(usesStandbys: false, knowsReplacements: false)))
+      in: ClusterSnapshot(state, now: time, features: .init(usesStandbys: false)))
     return Scheduler.schedule(evaluation, in: context, random: &random)
   }
 

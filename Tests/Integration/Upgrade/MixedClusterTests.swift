@@ -43,50 +43,8 @@ struct MixedClusterTests {
         for server in group.servers { #expect(try await !server.ownNamespaces().contains("undone")) }
       }
       #expect(try await client.allocations(of: "steady").filter { $0.status == "running" }.map(\.id) == [steady.id])
-      // The release and this version word the error differently.
-      for error in ["can't be applied", "failed to apply log entry"] {
+      for error in ["failed to apply log entry", "works only with"] {
         #expect(!group.servers.contains { $0.logText.contains(error) })
-      }
-    }
-  }
-
-  /// A server of release 0.1 neither keeps a stopped job's source nor marks a drained batch allocation as finished. The others
-  /// must not do so either until it is upgraded. With a later release all do both.
-  @Test func whatTheReleaseAppliesDifferentlyWaitsForTheLastServer() async throws {
-    try await Scratch.with { scratch in
-      let group = try ServerGroup(scratch, 3)
-      let (leader, old) = (group.servers[0], group.servers[2])
-      old.use(program: "\(try #require(releasedPrograms))/serai")
-      try await group.start()
-      let client = try Agent(scratch, .clientOf(group.servers), label: "client")
-      try await client.start()
-      let members = try await old.get("/v1/agent/members")["Members"]?.arrayValue ?? []
-      let oldestFormat = members.map { Int($0["Tags"]?["log_format"]?.stringValue ?? "") ?? 1 }.min() ?? 1
-      for isUpgraded in [false, true] {
-        let allDoBoth = isUpgraded || oldestFormat >= 3
-        try await group.lead(by: leader)
-        let (stopped, drained) = ("stopped-\(isUpgraded)", "drained-\(isUpgraded)")
-        try await leader.submit(stopped, shellJob(stopped, script: "exec sleep 1000"))
-        try await leader.succeeds("job", "stop", "-detach", stopped)
-        try await leader.submit(drained, shellJob(drained, type: "batch", script: "exec sleep 1000"))
-        let allocation = try await leader.allocation(of: drained, being: "running")
-        try await client.succeeds("node", "drain", "-self", "-enable", "-force", "-yes", "-detach")
-        _ = try await leader.allocation(of: drained, being: "complete")
-        try await group.expectAgreement(on: ["jobs", "allocations"])
-        for server in group.servers {
-          let source = try await server.request(.get, "/v1/job/\(stopped)/submission?version=1&stale")
-          let transition = try await server.get("/v1/allocation/\(allocation.id)?stale")["DesiredTransition"]
-          #expect((source.status == .ok) == allDoBoth, "\(server.label)")
-          #expect((transition?["MigrateDisablePlacement"] == true) == allDoBoth, "\(server.label)")
-        }
-        if isUpgraded { break }
-        try await client.succeeds("node", "drain", "-self", "-disable", "-yes")
-        old.use(program: nil)
-        try await old.restart()
-        try await until("the leader knows of the upgrade") {
-          let members = try await leader.get("/v1/agent/members")["Members"]?.arrayValue ?? []
-          return Set(members.map { $0["Tags"]?["log_format"]?.stringValue }).count == 1
-        }
       }
     }
   }

@@ -88,8 +88,6 @@ struct UnfinishedWorkUpgradeTests {
         #expect(try await server.get("/v1/job/api/deployment")["Status"] == "failed", "after \(agent.label)")
         #expect(try await cluster.volume()["Move"]?["Phase"] == "waiting", "after \(agent.label)")
         #expect(sleepingProcesses(in: cluster) == processes, "after \(agent.label)")
-
-        // The move gains a standby once the server and the target are upgraded.
         #expect(before.subtracting(try await allocations(server)) == [], "after \(agent.label)")
       }
 
@@ -101,45 +99,6 @@ struct UnfinishedWorkUpgradeTests {
 
       try await server.succeeds("job", "revert", "api", "0")
       #expect(try await server.get("/v1/job/api/deployment")["Status"] == "successful")
-    }
-  }
-
-  /// Release 0.4 gave a task a snapshot of each directory of `chroot_env`. Later releases bind the directory itself.
-  @Test func aTaskKeepsTheSnapshotOfTheReleaseUntilItRestarts() async throws {
-    try await Scratch.with { scratch in
-      try await scratch.shell("mkdir -m 755 app; echo old >app/version; chmod 644 app/version")
-      let roots = ["/bin", "/etc", "/lib", "/lib64", "/usr"].map { "\"\($0)\" = \"\($0)\"\n" }.joined()
-      let agent = try Agent(
-        scratch, .both, clientSettings: "chroot_env {\n\(roots)\"\(scratch.folder)/app\" = \"/app\"\n}")
-      agent.use(program: "\(try #require(releasedPrograms))/serai")
-      try await agent.start()
-
-      try await agent.submit("app", shellJob("app", script: "exec sleep 86400"))
-      let allocation = try await agent.allocation(of: "app", being: "running")
-      func expectVersion(_ wanted: String) async throws {
-        try await until("the task reads the \(wanted) file") {
-          try await agent.inside(allocation, task: "app", "cat /app/version").output == wanted + "\n"
-        }
-      }
-
-      // This is how package managers replace a file.
-      try await scratch.shell("echo new >app/next; chmod 644 app/next; mv app/next app/version")
-
-      // The removal of this unused snapshot shows that the new agent has looked at the store.
-      let store = agent.dataFolder + "/client/snapshots"
-      try #require(Files.exists(store))
-      try await agent.terminate()
-      try Files.makeDirectories(store + "/unused-1/files")
-
-      agent.use(program: nil)
-      try await agent.start()
-      try await until("the unused snapshot is gone") { !Files.exists(store + "/unused-1") }
-      try await expectVersion("old")
-      #expect(try await agent.allocation(of: "app", being: "running").task.restarts == 0)
-
-      try await agent.succeeds("alloc", "restart", allocation.id)
-      try await expectVersion("new")
-      try await until("the store is gone", within: 120) { !Files.exists(store) }
     }
   }
 

@@ -315,7 +315,7 @@ struct Controller: Sendable {
       (request.count, request.message, request.error, request.meta) = (
         event.count, event.message, event.error, event.meta
       )
-      (request.target, request.enforceIndex, request.jobModifyIndex) = (["Group": name.group], true, basis)
+      (request.target, request.jobModifyIndex) = (["Group": name.group], basis)
       return .scaleGroup(name.job, request)
     case .pool(let pool):
       var update: ClusterScalingUpdate = ClusterScalingUpdate()

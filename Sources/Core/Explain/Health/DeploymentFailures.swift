@@ -60,7 +60,7 @@ public enum DeploymentFailures {
     if deployment.isActive {
       failures = find(in: deployment, state: state, waits: waits)
     } else if failures.isEmpty, deployment.status != .successful {
-      // It was cancelled, failed by the API's word on an allocation, or failed while a server of an older release was there.
+      // It was cancelled, failed by the API's word on an allocation, or was stored without its failures.
       failures = newestByGroup(deployment, state).sorted { $0.key < $1.key }.flatMap { _, all in
         distinct(all.filter { $0.deploymentStatus?.healthy == false }, deployment, TaskFailure.init(of:))
       }

@@ -322,7 +322,7 @@ final class GroupStatus {
     let hold: String? = sentence(for: holds)
     if let ended, ended.hasRunOutOfTime {
       let remedy: String = ended.isSuspended ? hold.map { "; " + $0 } ?? "" : ""
-      note(HealthCondition(.fault, LegacyText.outOfTime + remedy, of: ended.id))
+      note(HealthCondition(.fault, StatusText.outOfTime + remedy, of: ended.id))
     } else if let ended, hasFailed || job.status == .dead {
       note(HealthCondition(.fault, hold ?? Self.end(of: ended), of: ended.id), explaining: holds.first?.code)
     } else if job.status == .dead, isBatch, let stopped = BatchProgress(of: job.spec.value, all).unfinished.last {

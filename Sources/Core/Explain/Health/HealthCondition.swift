@@ -52,7 +52,7 @@ extension StoredAllocation {
     case .mainTasksEnded: "its main tasks have ended"
     case .replacesFailing(let failure): "it replaces allocations that keep failing: \(failure.sentence)"
     case .check(let check): check.sentence
-    case .checksUnreported: "node \"\(nodeName)\" has not reported its checks, which takes release 0.3"
+    case .checksUnreported: "node \"\(nodeName)\" has not reported its checks yet"
     case .serviceNameClosed(let name): "service \"\(name)\" is not registered: the name is closed to this namespace"
     }
   }

@@ -198,7 +198,7 @@ private struct JobJudge {
     guard let deployment, deployment.isActive else { return nil }
 
     let needsPromotion = deployment.needsManualPromotion(state)
-    let needsUnblocking = deployment.status == .blocked && LegacyText.asksToUnblock(deployment.statusDescription)
+    let needsUnblocking = deployment.status == .blocked && StatusText.asksToUnblock(deployment.statusDescription)
     guard deployment.status == .paused || needsPromotion || needsUnblocking else { return verdict(.pending) }
 
     let step = deployment.operatorStep(for: nil, state) ?? deployment.statusDescription

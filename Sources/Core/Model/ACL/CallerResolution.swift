@@ -3,7 +3,7 @@ public import Codec
 extension ClientRPC {
   /// `ResolveCallerRequest` → `ResolveCallerResponse`: a client asks whose token it was shown.
   public static let resolveCaller: String = "ACL.ResolveCaller"
-  /// From a server to a client, with nothing. A client that does not check tokens does not have this method.
+  /// From a server of 0.5 to a client, with nothing. It hands on a WebSocket without a token only if this is answered.
   public static let checksTokens: String = "Node.ChecksTokens"
 }
 

@@ -42,10 +42,25 @@ public enum EndCause: String, ClosedText {
   }
 }
 
+extension EndCause {
+  /// What a status means where nobody has named a cause, as when the servers give an allocation up; nil if it has not ended.
+  public init?(_ status: AllocationClientStatus, desired: AllocationDesiredStatus) {
+    switch status {
+    case .pending, .running, .unknown: return nil
+    case .failed: self = .failed
+    case .lost: self = .lost
+    // The status does not say whether the work ended before the stop arrived.
+    case .complete: self = desired == .run ? .succeeded : .stopped
+    }
+  }
+}
+
 extension AllocationListStub {
-  /// `endCause`, or what the sentences say where an older server has sent none.
+  /// `endCause`, or what the status says: Nomad sends no cause.
   public var knownEndCause: EndCause? {
-    endCause ?? LegacyText.endCause(clientStatus, clientDescription, desired: desiredStatus)
+    if let endCause { return endCause }
+    if clientStatus == .complete, clientDescription == StatusText.outOfTime { return .timedOut }
+    return EndCause(clientStatus, desired: desiredStatus)
   }
 
   /// Whether its work is done.

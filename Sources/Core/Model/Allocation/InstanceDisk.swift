@@ -82,14 +82,6 @@ public struct DiskLoss: Record {
   }
 }
 
-extension Node {
-  /// The attribute of a node whose client follows a `DiskOrder`.
-  public static let diskOrdersAttribute: String = "serai.disk_orders"
-
-  /// False for clients before 0.4, which take the data of the previous allocation.
-  public var followsDiskOrders: Bool { self.attributes[Self.diskOrdersAttribute] != nil }
-}
-
 extension TaskGroup {
   /// Whether its instances have disks that outlive their allocations.
   public var keepsData: Bool { ephemeralDisk?.keepsData == true }

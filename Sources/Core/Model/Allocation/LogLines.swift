@@ -1,8 +1,6 @@
 public import Codec
 
 /// Lines of a task's log that follow each other and have one time: a frame of `GET /v1/client/fs/logs/:id` when it searches.
-///
-/// A node of an earlier release answers with `StreamFrame`s, which have no `End`.
 public struct LogLines: Record {
   /// The lines, with their line ends. Base64 in JSON.
   public var data: Blob = .init()

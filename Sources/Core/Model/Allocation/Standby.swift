@@ -8,14 +8,6 @@ public enum PreparationPhase: String, ClosedText {
   case ready
 }
 
-extension Node {
-  /// The attribute of a node whose client prepares standbys and reports image digests.
-  public static let standbyAttribute: String = "serai.standby"
-
-  /// False for clients before 0.3.
-  public var takesStandbys: Bool { self.attributes[Self.standbyAttribute] != nil }
-}
-
 extension Job {
   /// Whether its tasks are meant to keep running.
   public var isLongRunning: Bool { type == .service || type == .system }

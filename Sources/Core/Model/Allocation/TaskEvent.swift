@@ -30,8 +30,8 @@ public struct TaskEvent: Record {
 
   /// Why the task restarts; nil for other events and other causes.
   public var restartCause: RestartCause? {
-    if type == .restarting { return LegacyText.restartCause(ofRestarting: detail("restart_reason")) }
-    return type == .restartSignaled ? LegacyText.restartCause(ofSignal: displayMessage) : nil
+    if type == .restarting { return StatusText.restartCause(ofRestarting: detail("restart_reason")) }
+    return type == .restartSignaled ? StatusText.restartCause(ofSignal: displayMessage) : nil
   }
 
   /// Each field once, with the tag of the binary format and the name in JSON.

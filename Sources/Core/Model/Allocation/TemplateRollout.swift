@@ -97,7 +97,7 @@ public struct TemplateStatus: Record {
   public var failed: [SourceChange] = []
   /// What went wrong with the last of them.
   public var failure: String = ""
-  /// Only clients of release 0.4 set this, and no decision reads it. It is kept so that their logs replay unchanged.
+  /// Only stored reports have this, and no decision reads it. It is kept so that logs replay unchanged.
   public var wasFailing: Bool = false
 
   /// Every field at its default: zero, empty or absent.

@@ -93,15 +93,6 @@ public struct Namespace: Record {
   /// Whether its tasks may share the host's network.
   public var allowsHostNetwork: Bool { !isConfined && capabilities?.allows(networkMode: "host") != false }
 
-  /// Whether it has a setting that release 0.2 would drop or ignore.
-  public var hasLimits: Bool {
-    !quota.isEmpty || !isolation.isEmpty || !serviceNames.isEmpty || networkPolicy != nil
-      || nodePoolConfiguration ?? NamespaceNodePoolConfiguration() != NamespaceNodePoolConfiguration()
-  }
-
-  /// Whether it has a setting that release 0.3 would drop or ignore.
-  public var needsFormat5: Bool { isSandboxed || maxPriority != 0 || preemptOtherNamespaces || trafficLimits != nil }
-
   /// Only what a node enforces.
   public var nodeRules: Namespace {
     var rules: Namespace = Namespace()

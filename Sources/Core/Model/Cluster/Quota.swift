@@ -27,14 +27,6 @@ public struct QuotaSpec: Record {
 
   /// What holds in a region.
   public func limit(in region: String) -> QuotaLimit? { limits.first { $0.region == region } }
-
-  /// Whether it has a limit that release 0.3 would drop.
-  public var needsFormat5: Bool {
-    limits.flatMap { [$0.regionLimit] + $0.regionLimit.nodePools }.contains { limit in
-      let stored: QuotaStorage = limit.storage ?? QuotaStorage()
-      return [limit.diskMB, limit.ports, limit.allocations, stored.jobsMB, stored.objects].contains { $0 != 0 }
-    }
-  }
 }
 
 /// A quota's limits in one region, or their use.

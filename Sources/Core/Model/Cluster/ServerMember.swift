@@ -52,6 +52,9 @@ public struct ServerMember: Sendable, Equatable {
     self.life = life
     self.logFormat = logFormat
   }
+
+  /// Why this server is too old to work with; nil if it is not.
+  public var refusal: String? { SeraiVersion.refusal(of: "server \"\(name)\"", running: version) }
 }
 
 /// What happened to a server of the pool.

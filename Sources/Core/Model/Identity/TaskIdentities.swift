@@ -3,7 +3,7 @@ extension WorkloadIdentity {
   public static let defaultName: String = "default"
   /// The audience of tokens for the cluster's own API.
   public static let clusterAudience: String = "nomadproject.io"
-  /// The node attribute of clients that give tasks their identities. Those of earlier releases would ignore the block.
+  /// The node attribute of clients that give tasks their identities.
   public static let nodeAttribute: String = "nomad.workload_identity"
 
   /// Whether the task gets to see the token.

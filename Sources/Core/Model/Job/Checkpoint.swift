@@ -56,8 +56,3 @@ extension Job {
     return CheckpointRule(notice: notice, attempts: blocks.compactMap(\.attempts).max() ?? 0)
   }
 }
-
-extension Node {
-  /// The attribute of a node whose client acts on `checkpoint` blocks.
-  public static let checkpointAttribute: String = "serai.checkpoint"
-}

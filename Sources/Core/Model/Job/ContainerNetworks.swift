@@ -21,13 +21,6 @@ extension ContainerOptions {
     return mode.hasPrefix("cni/") ? mode : nil
   }
 
-  /// Whether a container needs a node with `NetworkAttribute.named`.
-  public static func usesNamedNetwork(_ config: JSONObject, driver: String) -> Bool {
-    drivers.contains(driver) && !askedAddressKeys(config).isEmpty
-      || isPodmansDefault(config["network_mode"]?.stringValue, driver: driver)
-      || cniMode(of: config, driver: driver).map { $0 != config["network_mode"]?.stringValue } == true
-  }
-
   /// One sentence for each address that is asked of a network that cannot give it.
   static func addressRefusals(of config: JSONObject, driver: String) -> [String] {
     guard config["network_mode"]?.stringValue?.contains("${") != true, cniMode(of: config, driver: driver) == nil else {

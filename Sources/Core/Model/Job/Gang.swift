@@ -16,15 +16,4 @@ extension Job {
     let groups: [TaskGroup] = taskGroups.filter { $0.leader == true } + taskGroups.filter { $0.leader != true }
     return groups.prefix { $0.name != name }.reduce(index) { $0 &+ ($1.count ?? 1) }
   }
-
-  /// Whether it has a part that servers before 0.3 would ignore.
-  public var usesBatchOptions: Bool { gang == true || hasDependencies || parameterizedJob?.maxRunning != nil }
-
-  /// Whether it has a part that servers of 0.3 would ignore.
-  public var usesLeaderOrCheckpoints: Bool { leaderGroup != nil || usesCheckpoints }
-}
-
-extension Node {
-  /// The attribute of a node whose client acts on a group's `leader`.
-  public static let gangLeaderAttribute: String = "serai.gang_leader"
 }

@@ -2,10 +2,6 @@ import Codec
 
 /// Node attributes about networks that Nomad does not have.
 public enum NetworkAttribute {
-  /// `true` on clients that act on a `dns` block. Older ones would ignore it, so they get no such group.
-  public static let dns: String = "serai.network.dns"
-  /// `true` on clients that know a container's named network and its fixed addresses.
-  public static let named: String = "serai.network.named"
   /// `true` on clients that enforce a network policy.
   public static let policy: String = "serai.network.policy"
   /// Followed by a network mode or a file name: why the node does not offer it, and what to do.

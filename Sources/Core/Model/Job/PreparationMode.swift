@@ -13,9 +13,6 @@ extension Job {
   public func preparationMode(of group: TaskGroup) -> PreparationMode {
     (group.update?.prepare ?? update?.prepare).flatMap(PreparationMode.init) ?? .auto
   }
-
-  /// Whether it has a setting that servers before log format 5 would drop.
-  public var setsPreparationMode: Bool { update?.prepare != nil || taskGroups.contains { $0.update?.prepare != nil } }
 }
 
 extension TaskGroup {

@@ -3,16 +3,8 @@ extension Resources {
   public var resizesInPlace: Bool { resize == "in_place" }
 }
 
-extension Node {
-  /// The attribute of a node whose client changes the limits of running tasks.
-  public static let resizeAttribute: String = "serai.resize"
-
-  /// False for clients before 0.4.
-  public var resizesTasks: Bool { self.attributes[Self.resizeAttribute] != nil }
-}
-
 extension Job {
-  /// Whether it says how allocations are replaced in a way that servers before 0.4 would ignore.
+  /// Whether it sets `overlap`, `required` or `resize`.
   public var usesReplacementOptions: Bool {
     taskGroups.contains { group in
       group.migrate?.overlap != nil || group.ephemeralDisk?.required != nil

@@ -21,7 +21,7 @@ public struct NodeMeshRequest: Record {
   public var version: UInt64 = 0
   /// The answer waits no longer than this.
   public var wait: Nanoseconds = .zero
-  /// The client follows the intentions that it needs as topics of the catalog.
+  /// Always true. Without it, a server of 0.5 adds all intentions, which the client follows as topics of the catalog.
   public var omitsIntentions: Bool = false
 
   /// Every field at its default: zero, empty or absent.
@@ -37,14 +37,12 @@ public struct NodeMeshRequest: Record {
   }
 }
 
-/// Whom the mesh trusts, and who may call whom.
+/// Whom the mesh trusts, and whether a call needs an intention.
 public struct MeshTrust: Record {
   /// Changes with any other field, and grows with the log's index.
   public var version: UInt64 = 0
   /// The certificate authorities.
   public var roots: MeshRootList = MeshRootList()
-  /// All of them, without description and meta.
-  public var intentions: [Intention] = []
   /// What holds where no intention matches.
   public var allowsByDefault: Bool = false
 
@@ -55,7 +53,6 @@ public struct MeshTrust: Record {
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Version", &version)
     v.field(2, "Roots", &roots)
-    v.field(3, "Intentions", &intentions)
     v.field(4, "AllowsByDefault", &allowsByDefault)
   }
 }

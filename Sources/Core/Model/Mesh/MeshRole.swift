@@ -21,8 +21,6 @@ public enum MeshRole: String, Sendable, CaseIterable {
 public enum MeshTask {
   /// The driver that runs Serai's own proxy.
   public static let driver: String = "connect"
-  /// `true` on clients that run services with a `connect` block.
-  public static let attribute: String = "serai.mesh"
 }
 
 extension Service {

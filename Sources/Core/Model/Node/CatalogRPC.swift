@@ -4,10 +4,6 @@
 public import Codec
 
 extension ClientRPC {
-  /// `NodeCatalogRequest` → `NodeCatalogResponse` with the services that have changed. Only for release 0.2.
-  public static let catalogServices: String = "Node.CatalogServices"
-  /// `NodeCatalogRequest` → `NodeCatalogResponse` with all nodes that are up. Only for release 0.2.
-  public static let catalogNodes: String = "Node.CatalogNodes"
   /// `NodeCatalogRequest` → `NodeCatalogResponse` with a key, or the keys below a prefix.
   public static let catalogKeys: String = "Node.CatalogKeys"
 }
@@ -48,12 +44,6 @@ public struct NodeCatalogRequest: Record {
 public struct NodeCatalogResponse: Record {
   /// Log index of the last change of what was asked for.
   public var index: UInt64 = 0
-  /// The names of all services, in lower case.
-  public var names: [String] = []
-  /// All instances of each service that has changed since the request's index.
-  public var instances: [CatalogInstance] = []
-  /// The nodes.
-  public var nodes: [CatalogNode] = []
   /// The keys, sorted.
   public var entries: [CatalogEntry] = []
 
@@ -63,9 +53,6 @@ public struct NodeCatalogResponse: Record {
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Index", &index)
-    v.field(2, "Names", &names)
-    v.field(3, "Instances", &instances)
-    v.field(4, "Nodes", &nodes)
     v.field(5, "Entries", &entries)
   }
 }

@@ -235,7 +235,7 @@ public struct NodeVariablesRequest: Record {
   public var index: UInt64 = 0
   /// It waits no longer than this.
   public var wait: Nanoseconds = .zero
-  /// Whose rights count when ACLs are on. Clients of earlier releases don't say.
+  /// Whose rights count when ACLs are on.
   public var reader: VariableReader?
   /// Wanted is no variable, but the changes that have halted a template rollout of the reader's group.
   public var wantsHalts: Bool = false
@@ -296,7 +296,7 @@ public struct AllocationDataRequest: Record {
   public var allocation: Identifier = .none
   /// Whose data is wanted.
   public var previous: Identifier = .none
-  /// The node can list what it has already. Servers up to release 0.3 relay only one way, and drop this field.
+  /// Always true. Without it, a node of 0.5 does not wait for the list of what the receiver has already.
   public var isTwoWay: Bool = false
   /// Between servers, the node that has the data. Without it, that is the node of `previous`.
   public var sourceNode: Identifier = .none
@@ -321,7 +321,7 @@ public struct NodeUpdateStatusRequest: Record {
   public var nodeID: Identifier = .none
   /// Its secret; a call with another one is refused.
   public var secretID: Identifier = .none
-  /// `ready`, or `down` when the agent leaves for good.
+  /// `ready`; `initializing` while the server is too old; `down` when the agent leaves for good.
   public var status: NodeStatus = .ready
 
   /// Every field at its default: zero, empty or absent.
@@ -352,17 +352,18 @@ public struct NodeHeartbeatResponse: Record {
   public var servers: [String] = []
   /// The status the servers have for the node now.
   public var status: NodeStatus = .ready
-  /// How often the client is to look whether this server still answers; longer where there are many clients. Zero where the
-  /// server does not say: then its heartbeats must do.
+  /// How often the client is to look whether this server still answers; longer where there are many clients.
   public var checkInterval: Nanoseconds = .zero
   /// Whether the servers have ACLs on; the client then checks tokens, too.
   public var enforcesACLs: Bool = false
   /// Whether the node is ineligible for scheduling, for the labels of its metrics.
   public var isIneligible: Bool = false
-  /// Whether the servers answer a report of image digests.
+  /// Always true. Without it, a client of 0.5 does not wait for the servers' image digests.
   public var agreesOnImages: Bool = false
-  /// Whether they hand out turns for template changes.
+  /// Whether the servers hand out turns for template changes.
   public var rollsOutTemplates: Bool = false
+  /// The leader's version; empty up to 0.5.
+  public var serverVersion: String = ""
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -378,6 +379,7 @@ public struct NodeHeartbeatResponse: Record {
     v.field(145, "IsIneligible", &isIneligible)
     v.field(150, "AgreesOnImages", &agreesOnImages)
     v.field(151, "RollsOutTemplates", &rollsOutTemplates)
+    v.field(152, "ServerVersion", &serverVersion)
   }
 }
 
@@ -387,7 +389,7 @@ public struct NodeWatchAllocationsRequest: Record {
   public var nodeID: Identifier = .none
   /// Its secret; a call with another one is refused.
   public var secretID: Identifier = .none
-  /// The client resolves job numbers (`SharedJobReceiver`). Otherwise each allocation carries a job of its own.
+  /// Always true. Without it, a server of 0.5 sends a job with each allocation.
   public var acceptsSharedJobs: Bool = false
 
   /// Every field at its default: zero, empty or absent.
@@ -413,12 +415,12 @@ public struct NodeAllocationsMessage: Record {
   public var index: UInt64 = 0
   /// Set in the first message of a stream: `allocations` are all of the node's, any other that the client holds is gone.
   public var isComplete = false
-  /// Allocations that the servers changed, in full, each with its `job` in the version it runs. Changes that came from
+  /// Allocations that the servers changed, in full but for their `job`. Changes that came from
   /// this client's own updates are not sent back.
   public var allocations: [Allocation] = []
   /// Allocations that the servers have forgotten: the client may delete their directories.
   public var removed: [Identifier] = []
-  /// Jobs that this message and later ones refer to. Only for a client that accepts shared jobs, as are the next two.
+  /// Jobs that this message and later ones refer to.
   public var jobs: [NumberedJob] = []
   /// For each of `allocations` the number of its job, which it then does not carry; 0 for one that has ended.
   public var jobNumbers: [UInt64] = []
@@ -466,11 +468,11 @@ public struct AllocationClientUpdate: Record {
   public var modifyTime: Timestamp = .zeroValue
   /// The services that it offers now.
   public var services: [OfferedService] = []
-  /// Its checks and the tasks that keep failing. Clients before 0.3 leave it empty.
+  /// Its checks and the tasks that keep failing.
   public var condition: AllocationCondition = AllocationCondition()
-  /// Why it has ended; nil until then, and from clients up to 0.3.
+  /// Why it has ended; nil until then.
   public var endCause: EndCause?
-  /// Its place among the reports of this allocation (`ReportNumbering`); 0 from clients up to 0.3.
+  /// Its place among the reports of this allocation (`ReportNumbering`).
   public var sequence: UInt64 = 0
 
   /// Every field at its default: zero, empty or absent.

@@ -5,7 +5,7 @@
 /// its free space, less its headroom, plus what is in use of those bookings. Everything else, such as images and the volumes that
 /// it lists, therefore lowers its offer. One registration ends a volume's booking and lowers the offer.
 ///
-/// Clients before 0.5 announce no policy. They take overhead and kept disks off their offer, so the servers do not book those.
+/// A stored node may have no policy until it registers again. Overhead and kept disks are then not booked on it.
 package struct DiskPolicy: Equatable, Sendable {
   /// What holds a disk to its size.
   package enum Mechanism: String, Sendable {

@@ -2,13 +2,13 @@ public import Codec
 
 /// What a node has.
 public struct NodeResources: Record {
-  /// Total CPU, kept in the form of older clients beside `processors`.
+  /// Total CPU, in Nomad's short form beside `processors`.
   public var cpu = NodeCpuResources()
   /// RAM of the machine.
   public var memory = NodeMemoryResources()
   /// Disk of the allocation directory's file system.
   public var disk = NodeDiskResources()
-  /// The default network, in the form of older clients.
+  /// The default network, in Nomad's short form.
   public var networks: [NetworkResource] = []
   /// Networks and their addresses.
   public var nodeNetworks: [NodeNetworkResource] = []

@@ -43,7 +43,7 @@ public struct Deployment: Record {
   public var precedingVersion: UInt64?
   /// What was wrong at the moment when it failed. It outlives the allocations, and holds nothing of their logs.
   public var failures: [DeploymentFailure] = []
-  /// Why it failed, where that was stored as a code. Decisions read `endCause`.
+  /// Why it failed. Decisions read `endCause`.
   public var failureCause: EndCause?
   /// The version that its job was rolled back to, stored with `failureCause`. Decisions read `rollbackTarget`.
   public var rollbackVersion: UInt64?
@@ -226,16 +226,13 @@ extension Deployment {
     switch status {
     case .successful: .succeeded
     case .cancelled: .stopped
-    case .failed: failureCause ?? LegacyText.failureCause(ofDeployment: statusDescription)
+    case .failed: failureCause ?? .failed
     case .running, .paused, .initializing, .pending, .blocked, .unblocking: nil
     }
   }
 
   /// The version that its job was rolled back to when it failed.
-  public var rollbackTarget: UInt64? {
-    guard status == .failed else { return nil }
-    return failureCause == nil ? LegacyText.rollbackTarget(ofDeployment: statusDescription) : rollbackVersion
-  }
+  public var rollbackTarget: UInt64? { status == .failed ? rollbackVersion : nil }
 
   /// It failed because a replacement could not be prepared.
   public var hasFailedToPrepare: Bool { endCause == .preparationFailed }

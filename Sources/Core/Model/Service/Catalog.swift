@@ -12,12 +12,6 @@ public enum CheckStatus: String, Sendable, Comparable, CaseIterable {
   }
 }
 
-/// Node attributes about services that Nomad does not have.
-public enum ServiceAttribute {
-  /// `true` on clients that run services of provider `consul`, and `grpc` and `script` checks.
-  public static let consulServices: String = "serai.services.consul"
-}
-
 /// What the catalog knows of a service besides its name, address, tags and meta.
 public struct CatalogDetails: Record {
   /// Its share of the load while all checks pass.
@@ -156,14 +150,6 @@ extension Service {
 extension TaskGroup {
   /// Its own services and those of its tasks.
   public var allServices: [Service] { services + tasks.flatMap(\.services) }
-
-  /// Whether it has services that release 0.1 would take for something else.
-  public var needsConsulServices: Bool {
-    func isNew(_ service: Service) -> Bool {
-      service.isConsul || service.checks.contains { $0.type == "grpc" || $0.type == "script" }
-    }
-    return services.contains(where: isNew) || tasks.contains { $0.services.contains(where: isNew) }
-  }
 }
 
 extension CatalogInstance {

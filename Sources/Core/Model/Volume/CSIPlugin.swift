@@ -180,9 +180,6 @@ public struct CSINodeInfo: Record {
 }
 
 extension TaskCSIPluginConfig {
-  /// The attribute of clients that can run plugins.
-  public static let nodeAttribute: String = "serai.csi"
-
   /// Whether the task serves the controller service.
   public var isController: Bool { type == "controller" || type == "monolith" }
   /// Whether the task serves the node service.

@@ -41,10 +41,6 @@ public struct HostVolumeMove: Record {
   /// Of a server to the source or the target, with the `DynamicHostVolume` → `HostVolumeOutcome`: the node does its part of the
   /// phase. It may be repeated. The code `invalid` says that this cannot help.
   public static let method: String = "HostVolume.Move"
-  /// The node attribute of clients that have that method.
-  public static let nodeAttribute: String = "client.moves_volumes"
-  /// The node attribute of clients that can prepare a standby before its volume has arrived.
-  public static let standbyAttribute: String = "client.prepares_volume_moves"
 
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
@@ -99,7 +95,4 @@ extension DynamicHostVolume {
     guard pluginID == "mkdir", parameters[Self.enforceCapacity] == "true" else { return nil }
     return DiskGeometry(limitBytes: UInt64(clamping: max(requestedCapacityMaxBytes, requestedCapacityMinBytes)))
   }
-
-  /// Whether it has a field that release 0.3 would drop.
-  public var needsFormat5: Bool { migrate || move != nil || !firstNodeID.isNone || !moveProblem.isEmpty }
 }

@@ -74,7 +74,7 @@ extension DynamicHostVolume {
       most == 0 || most >= old.capacityBytes,
       "capacity_max (\(most)) cannot be less than the volume's capacity (\(old.capacityBytes))")
 
-    // A size of 0 keeps the old one. Release 0.4 stored sizes that it did not act on, so both of the old figures pass.
+    // A size of 0 keeps the old one. A stored size may differ from the enforced one, so both of the old figures pass.
     if let disk = old.geometry, old.capacityBytes > 0 {
       let unchangedSizes = [0, old.capacityBytes, Int64(clamping: disk.limitBytes)]
       require(

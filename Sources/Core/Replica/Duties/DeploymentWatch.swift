@@ -93,7 +93,7 @@ public struct DeploymentWatch: Sendable {
       $0.preparingAllocs > 0 && $0.healthyAllocs >= $0.placedAllocs && $0.requireProgressBy <= now
     }
     let reason: String =
-      isPreparing ? LegacyText.preparationFailure + " by the progress deadline" : LegacyText.progressDeadline
+      isPreparing ? StatusText.preparationFailure + " by the progress deadline" : StatusText.progressDeadline
     return failed(
       deployment, state, waits, reason, cause: isPreparing ? .preparationFailed : .timedOut, random: &random)
   }
@@ -141,7 +141,7 @@ public struct DeploymentWatch: Sendable {
       let cause: String =
         TaskFailure(of: standby).map { ": " + $0.reason.prefix(512).prefix { !$0.isNewline } } ?? ""
       return failed(
-        deployment, state, waits, LegacyText.preparationFailure + ", so the old one keeps running" + cause,
+        deployment, state, waits, StatusText.preparationFailure + ", so the old one keeps running" + cause,
         cause: .preparationFailed, random: &random)
     }
     if unhealthy.contains(where: { $0.progressDeadline == .zero })
@@ -154,7 +154,7 @@ public struct DeploymentWatch: Sendable {
       deployment.onlyRepeatsProgress(in: name, resumedAt: resumed[deployment.id], state) && group.needsProgress(state)
     }
     if isStalled {
-      return failed(deployment, state, waits, LegacyText.progressDeadline, cause: .timedOut, random: &random)
+      return failed(deployment, state, waits, StatusText.progressDeadline, cause: .timedOut, random: &random)
     }
 
     if groups.allSatisfy({ $0.healthyAllocs >= $0.desiredTotal && !$0.awaitsPromotion }) {
@@ -244,7 +244,7 @@ public struct DeploymentWatch: Sendable {
           registration.submission = stable.submission?.value
           update.revertedJob = registration
           version = number
-          description += " - \(LegacyText.rollback) \(number)"
+          description += " - \(StatusText.rollback) \(number)"
         }
       } else {
         description += " - no stable job version to auto revert to"

@@ -8,10 +8,8 @@ struct DiskController {
   /// The jobs that have disks, or had them in some version.
   private var watched: Set<JobKey> = []
   private var changed: Set<JobKey> = []
-  /// Set while a server cannot read the entries. The changes are kept until all can.
-  private var isHeld: Bool = false
 
-  var isQuiet: Bool { changed.isEmpty || isHeld }
+  var isQuiet: Bool { changed.isEmpty }
 
   mutating func begin(_ state: StateReader) {
     self = DiskController()
@@ -51,14 +49,11 @@ struct DiskController {
   private mutating func note(_ key: JobKey) {
     guard watched.contains(key) else { return }
     changed.insert(key)
-    isHeld = false
   }
 
   /// The next entry that a job's disks need; nil when none does.
-  mutating func next(_ state: StateReader, features: ClusterFeatures) -> LogEntry? {
-    isHeld = !features.knowsReplacements
-
-    while !isHeld, let key = changed.min() {
+  mutating func next(_ state: StateReader) -> LogEntry? {
+    while let key = changed.min() {
       changed.remove(key)
       if state.job(key) == nil { watched.remove(key) }
       if let change = DiskChange(for: key, in: state) { return .diskChange(change) }

@@ -138,7 +138,7 @@ package struct Duties: Sendable {
       return .propose(.nodeStatusUpdate(silence.update.withEvaluations(state.reader, random: &random)))
     }
     // Drains, the scheduler and garbage collection all go by the disks.
-    if let entry = disks.next(state.reader, features: features) { return .propose(entry) }
+    if let entry = disks.next(state.reader) { return .propose(entry) }
     if deployments.isDue(now: now) {
       let dryRun = DryRun(ClusterSnapshot(state, now: now, features: features), queue: queue)
       if let entry = deployments.next(dryRun, random: &random) { return .propose(entry) }

@@ -58,7 +58,7 @@ struct DiskDecision {
 
   // MARK: Where the data is
 
-  /// Records an allocation that has got data without waiting for the servers: by a move, as a canary, or under an older release.
+  /// Records an allocation that has got data without waiting for the servers: by a move, as a canary, or without an order.
   private mutating func followData(canaries: Set<Identifier>) {
     let since: UInt64 = holder?.createIndex ?? 0
     let newer: StoredAllocation? = allocations.last { $0.createIndex > since && $0.hasData }

@@ -19,7 +19,7 @@ extension GroupRequirement {
   /// Returns what an allocation takes from a node, and what is free for it there.
   ///
   /// A disk that does not grow always fits in its predecessor's place, even if the node's offer has fallen since. If the predecessor
-  /// was booked without its overhead, as by release 0.4, the overhead is booked as far as it fits. The node takes the rest off its offer.
+  /// was booked without its overhead, the overhead is booked as far as it fits. The node takes the rest off its offer.
   func fit(on slot: Int, replacing incumbent: StoredAllocation?, _ use: NodeUse) -> (demand: Demand, free: NodeUse.Free)
   {
     guard let incumbent else { return (demand(slot, use.columns), use.free(slot)) }

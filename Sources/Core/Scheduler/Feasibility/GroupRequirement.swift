@@ -87,22 +87,8 @@ struct GroupRequirement: Sendable {
     }
     // What a task's options need of the node's kernel.
     var needed = group.tasks.flatMap { DriverConfig.attributes(neededBy: $0.config, driver: $0.driver) }
-    if group.networks.contains(where: { $0.dns != nil }) { needed.append(NetworkAttribute.dns) }
-    if group.tasks.contains(where: { ContainerOptions.usesNamedNetwork($0.config, driver: $0.driver) }) {
-      needed.append(NetworkAttribute.named)
-    }
-    if group.needsConsulServices { needed.append(ServiceAttribute.consulServices) }
     needed += state?.namespace(namespace)?.value.neededAttributes ?? []
-    if group.usesMesh { needed.append(MeshTask.attribute) }
-    if group.runsCSIPlugin { needed.append(TaskCSIPluginConfig.nodeAttribute) }
-    if job.leaderGroup != nil { needed.append(Node.gangLeaderAttribute) }
-    if job.checkpointRule(of: group) != nil { needed.append(Node.checkpointAttribute) }
-    if group.requiresData { needed.append(Node.diskOrdersAttribute) }
     plain += Set(needed).sorted().map(NodeConstraint.init(needing:))
-    // Clients before 0.3 do not tell a member its rank.
-    if job.gang == true {
-      plain.append(NodeConstraint(left: "${attr.\(Node.standbyAttribute)}", operand: "is_set", right: ""))
-    }
     // As a constraint, it has nodes examined one by one.
     for port in network.ports where port.hostNetworkName.isUniqueToNode {
       plain.append(NodeConstraint(left: port.hostNetwork, operand: "is_set", right: ""))

@@ -33,7 +33,7 @@ package enum DeviceFaults {
 
       var interruption: AllocationStatusChange = report
       interruption.clientStatus = .lost
-      interruption.clientDescription = LegacyText.interrupted
+      interruption.clientDescription = StatusText.interrupted
       interruption.endCause = .interrupted
       return interruption
     }

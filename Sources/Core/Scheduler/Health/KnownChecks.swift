@@ -3,7 +3,7 @@ package import Model
 package import State
 
 extension StoredAllocation {
-  /// The checks that the servers know of, and whether those are all. An older client tells only those in the catalog.
+  /// The checks that the servers know of, and whether those are all. Without a report, only those in the catalog are known.
   package var checks: (known: [ReportedCheck], areAll: Bool) {
     let reported: [ReportedCheck] = condition.checks
     guard reported.isEmpty else { return (reported, true) }

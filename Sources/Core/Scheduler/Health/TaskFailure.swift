@@ -86,12 +86,12 @@ public struct TaskFailure: Sendable, Equatable {
     }
     // The verdicts are those of a client's `HealthWatch`.
     let verdict: String? = tasks.lazy.compactMap(\.verdict).first
-    if let verdict, LegacyText.blamesChecks(verdict: verdict) {
+    if let verdict, StatusText.blamesChecks(verdict: verdict) {
       return ofChecks(allocation, countingPending: true) ?? TaskFailure("its checks did not pass by healthy_deadline")
     }
     if let past = tasks.lazy.compactMap(\.failure).first { return past }
     guard let verdict else { return TaskFailure("the allocation was marked as unhealthy") }
-    if LegacyText.blamesMinimumHealthyTime(verdict: verdict) {
+    if StatusText.blamesMinimumHealthyTime(verdict: verdict) {
       return TaskFailure("it had not been healthy for min_healthy_time by healthy_deadline")
     }
     return delay(of: allocation) ?? TaskFailure("its tasks were not all running by healthy_deadline")

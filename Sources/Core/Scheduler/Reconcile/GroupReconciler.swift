@@ -118,8 +118,8 @@ struct GroupReconciler {
     }
   }
 
-  /// What has failed on an earlier version, or was drained while there was no room, is placed anew. A client before 0.4
-  /// finds its data only by this link.
+  /// What has failed on an earlier version, or was drained while there was no room, is placed anew. This links it to its
+  /// predecessor.
   private func linkData(_ allocations: [Shared<StoredAllocation>], into decision: inout GroupDecision) {
     guard !isBatch, decision.placements.contains(where: { $0.cause == .new }) else { return }
     let newest: [Int: Shared<StoredAllocation>] = lastOfEachInstance(allocations)

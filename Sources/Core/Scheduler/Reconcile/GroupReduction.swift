@@ -51,7 +51,7 @@ extension GroupReconciler {
     kept.removeAll(where: hasRemovedIndex)
   }
 
-  /// An index that is beyond its own version's count too was kept by an earlier release, and its data is in use.
+  /// An index that is beyond its own version's count too has outlived an earlier reduction, and its data is in use.
   func hasRemovedIndex(_ item: Kept) -> Bool {
     guard !isBatch, group.hasDataForEachIndex else { return false }
     return item.index >= count && item.index < item.allocation.value.group?.count ?? 1

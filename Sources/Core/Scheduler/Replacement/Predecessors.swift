@@ -7,7 +7,7 @@ import State
 extension SchedulingRun {
   /// Holds back what the plan begins too early, and lets go of what need not wait any more.
   mutating func holdBackReplacements() {
-    guard features.knowsReplacements, let job = job?.value, !job.runsOnEveryNode else { return }
+    guard let job = job?.value, !job.runsOnEveryNode else { return }
 
     let all: [Shared<StoredAllocation>] = allocationsInScope
     let awaited: [StoredAllocation] = all.filter { isStillStopping($0.value) }.map(\.value)

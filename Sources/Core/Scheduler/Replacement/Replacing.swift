@@ -102,7 +102,7 @@ extension SchedulingRun {
 
   func isWorthKeeping(_ allocation: StoredAllocation) -> Bool {
     features.usesStandbys && allocation.job.value.isLongRunning && allocation.clientStatus == .running
-      && !allocation.isTerminal && state.node(allocation.nodeID)?.value.takesStandbys == true
+      && !allocation.isTerminal
   }
 
   /// A standby for another version or role is of no use, and is cancelled.
@@ -133,7 +133,7 @@ extension SchedulingRun {
 
   /// Before there is a standby, only the job can tell whether a move will overlap.
   private func expectsOverlap(_ replacement: Replacement, in group: TaskGroup) -> Bool {
-    guard replacement.cause == .move, features.knowsReplacements, prepares(replacement) else { return false }
+    guard replacement.cause == .move, prepares(replacement) else { return false }
 
     let old: StoredAllocation = replacement.old.value
     if let standby = standbys.unclaimed[old.id] { return mayOverlap(replacement, with: standby.value, in: group) }
@@ -142,7 +142,7 @@ extension SchedulingRun {
 
   /// Whether the old allocation may run until the new one is available. The job's rules have to hold for both together.
   private func mayOverlap(_ replacement: Replacement, with standby: StoredAllocation, in group: TaskGroup) -> Bool {
-    guard replacement.isVoluntaryMove(state), features.knowsReplacements,
+    guard replacement.isVoluntaryMove(state),
       standby.nodeID != replacement.old.value.nodeID,
       let job = job?.value, job.allowsOverlap(of: replacement.old.value, withVersion: standby.job.value.version),
       isWithinQuota(standby, replacing: nil)

@@ -6,7 +6,7 @@ import State
 extension SchedulingRun {
   /// The allocations that differ from the job's version only in their size, and whose growth fits their nodes and the quota.
   func resizable(among allocations: [Shared<StoredAllocation>]) -> Set<Identifier> {
-    guard features.knowsReplacements, let job = job?.value, job.usesReplacementOptions else { return [] }
+    guard let job = job?.value, job.usesReplacementOptions else { return [] }
 
     // Each counts against the next, which may be on the same node.
     var trial: SchedulingRun = self
@@ -25,7 +25,7 @@ extension SchedulingRun {
   }
 
   func hasCapacity(toResize allocation: StoredAllocation, for group: TaskGroup) -> Bool {
-    guard state.node(allocation.nodeID)?.value.resizesTasks == true, let slot = columns.slot(of: allocation.nodeID)
+    guard let slot = columns.slot(of: allocation.nodeID)
     else { return false }
 
     // Capacity that is reserved for others can make what is free negative, which must not keep a task from shrinking.

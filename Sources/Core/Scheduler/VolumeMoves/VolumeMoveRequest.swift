@@ -65,9 +65,6 @@ package struct VolumeMoveRequest: Sendable {
       return "the plugin mkdir has not made it. Save its data for `volume import` with "
         + "`serai volume export \(commandTarget(volume.id.description, in: volume.namespace)) <file>`"
     }
-    guard state.node(volume.nodeID)?.value.attributes[HostVolumeMove.nodeAttribute] != nil else {
-      return "upgrade its node first"
-    }
 
     let running = users.filter { $0.allocation != nil }
     if let tied = running.first(where: { $0.group.requiresData && $0.group.ephemeralDisk?.migrate != true }) {

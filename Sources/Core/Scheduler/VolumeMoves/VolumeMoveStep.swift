@@ -71,7 +71,7 @@ package enum VolumeMoveStep: Equatable, Sendable {
     let job: Job = state.job(allocation.jobKey)?.spec.value ?? allocation.job.value
     guard job.isLongRunning else { return false }
 
-    // Release 0.4 gave each volume a move of its own. The replacement needs all of them, so it waits for the slowest copy.
+    // In stored moves, each volume may have one of its own. The replacement needs all of them, so it waits for the slowest copy.
     let lags = state.hostVolumes(of: allocation).contains { [.copying, .undoing].contains($0.move?.phase) }
     guard !lags, !allocation.isInTemplateHalt else { return false }
     guard let group = job.group(named: allocation.groupName) else { return true }

@@ -108,9 +108,7 @@ extension StateReader {
     let moving = hostVolumes(of: allocation).filter {
       $0.move?.isForced == false && [.copying, .waiting].contains($0.move?.phase)
     }
-    guard let target = moving.first?.move?.target, let node = node(target)?.value, node.takesStandbys,
-      node.attributes[HostVolumeMove.standbyAttribute] != nil
-    else { return [] }
+    guard let target = moving.first?.move?.target, node(target) != nil else { return [] }
     return moving.filter { $0.move?.target == target }
   }
 

@@ -15,6 +15,7 @@ extension State {
       }
       allocation.clientStatus = update.clientStatus
       allocation.clientDescription = update.clientDescription
+      allocation.convertSentences()
       if !update.taskStates.isEmpty { allocation.taskStates = update.taskStates }
       if allocation.hasRestartGrant, allocation.hasOtherRuns(than: old.value) {
         allocation.changeRare { $0.hasRestartGrant = false }

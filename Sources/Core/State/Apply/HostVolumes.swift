@@ -43,8 +43,8 @@ extension State {
     guard !reader.hostVolumes.isEmpty, [.service, .batch].contains(allocation.job.value.type) else { return }
     let key: JobKey = allocation.jobKey
     for (position, request) in allocation.hostVolumeRequests.enumerated() where request.sticky {
-      // A standby is released before its volume arrives. A server of release 0.4 leaves the claim as it is then.
-      let awaited = reader.logFormat >= 6 ? reader.awaitedVolumes(of: allocation) : []
+      // A standby is released before its volume arrives.
+      let awaited = claimsAwaitedVolumes ? reader.awaitedVolumes(of: allocation) : []
       let offered = reader.nodes[allocation.nodeID]?.value.hostVolumes[request.source].flatMap { Identifier($0.id) }
       guard let volume = offered ?? awaited.first(where: { $0.name == request.source })?.id else { continue }
       let old: HostVolumeClaim? = reader.hostVolumeClaims(of: key).first {

@@ -87,9 +87,6 @@ extension State {
     stored.modifyIndex = reader.index
   }
 
-  /// Earlier releases drop them like any other version. A log of theirs must be applied as they applied it.
-  private var keepsProvenVersions: Bool { reader.logFormat >= 5 }
-
   mutating func notePromotion(of deployment: Deployment) {
     let key: JobKey = .init(deployment.namespace, deployment.jobID)
     guard keepsProvenVersions, var stored = reader.jobs[key],

@@ -260,6 +260,7 @@ extension State {
       if status == .unknown, allocation.clientStatus != .unknown { note(status, in: &allocation) }
       allocation.clientStatus = status
     }
+    allocation.convertSentences()
     if let evaluation = change.followupEvalID { allocation.followupEvalID = evaluation }
     if let ports = change.ports { allocation.ports = ports }
     if change.cancelsMigration { allocation.desiredTransition = DesiredTransition() }

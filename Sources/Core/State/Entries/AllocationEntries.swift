@@ -40,7 +40,7 @@ public struct AllocationStatusChange: Record {
   public var services: OfferedServices?
   /// Replaces it; nil leaves it as it is.
   public var condition: AllocationCondition?
-  /// Why it has ended; nil until then, and from clients up to 0.3.
+  /// Why it has ended; nil until then.
   public var endCause: EndCause?
   /// Higher in every report that says something new, and the same in a repetition; 0 for a report without an order.
   public var sequence: UInt64 = 0

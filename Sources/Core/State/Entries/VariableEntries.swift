@@ -27,8 +27,6 @@ public struct VariableChange: Record {
   /// Of any other write: the earlier versions from now on. A key rotation gives them encrypted anew.
   public var earlier: [VariableVersion] = []
 
-  var needsFormat5: Bool { keepsVersion || !earlier.isEmpty }
-
   /// Every field at its default: zero, empty or absent.
   public init() {}
 

@@ -237,6 +237,7 @@ struct AllocationItem: Record {
     result.isStandby = isStandby
     result.reportedEndCause = endCause
     result.plannedStopReason = stopReason
+    result.convertSentences()
     result.reportSequence = reportSequence
     result.oversubscribesMemory = oversubscribesMemory
     result.nodeScore = nodeScore.map { Int32(clamping: $0) } ?? -1

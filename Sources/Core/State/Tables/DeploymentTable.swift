@@ -14,6 +14,12 @@ enum DeploymentTable: RecordTable {
 
   static func key(of row: Row) -> Identifier { row.value.id }
 
+  static func row(from item: Deployment, _ shared: SharedValues) throws(CodecError) -> Row {
+    var deployment = item
+    deployment.convertSentences()
+    return Shared(deployment)
+  }
+
   private static func job(of row: Row) -> JobKey { JobKey(row.value.namespace, row.value.jobID) }
 
   static func index(_ row: Row, in state: inout State) {

@@ -78,7 +78,7 @@ public struct ClusterCertificate: Record {
   public var fix: String = ""
   /// The name of an agent's CA.
   var issuer: String = ""
-  /// The number of CAs that an agent trusts; 0 for an agent before 0.5.
+  /// The number of CAs that an agent trusts.
   var trustedAuthorities: Int = 0
 
   /// Every field at its default: zero, empty or absent.

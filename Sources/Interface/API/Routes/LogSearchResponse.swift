@@ -36,7 +36,7 @@ extension APIRequest {
   func response(of search: LogSearch, plainHeaders: HTTPHeaders) throws(APIError) -> HTTPResponse {
     let isPlain: Bool = try flag("plain")
     var headers: HTTPHeaders = isPlain ? plainHeaders : ["Content-Type": "application/json"]
-    // A node of an earlier release ignores the parameters, and a caller of plain text could not tell.
+    // The UI of a 0.5 agent shows filtered lines only with this header.
     headers["X-Serai-Log-Search"] = "true"
 
     return HTTPResponse(

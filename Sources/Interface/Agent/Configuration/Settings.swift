@@ -162,7 +162,7 @@ struct Settings {
     (result.duties.preparesUpdates, result.duties.rollsOutTemplates) = (
       section.prepareUpdates, section.templateRollouts
     )
-    // Releases up to 0.3 accepted a number without a unit here. Taken as nanoseconds, it would turn every hold off.
+    // A number without a unit is ignored. Taken as nanoseconds, it would turn every hold off.
     let failover: Nanoseconds = section.failoverHeartbeatTTL
     if failover == .zero || failover >= .milliseconds(1) { result.duties.failoverHeartbeatTTL = failover }
     result.duties.nodeLossLimit = Double(section.maxNodeLossPercent) / 100

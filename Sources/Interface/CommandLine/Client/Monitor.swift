@@ -143,7 +143,7 @@ struct Monitor {
       }
       let waitsForRegions: Bool =
         [.pending, .blocked].contains(deployment.status)
-        && !LegacyText.asksToUnblock(deployment.statusDescription)
+        && !StatusText.asksToUnblock(deployment.statusDescription)
       if waitsForRegions, deployment.statusDescription != waiting {
         waiting = deployment.statusDescription
         line(waiting)
@@ -186,7 +186,10 @@ struct Monitor {
 
   /// The deployment of the version that a job goes back to; nil when it doesn't.
   private func rollback(of deployment: Deployment) throws -> Identifier? {
-    guard deployment.wasRolledBack else { return nil }
+    // Nomad says so only in words.
+    let saysRollback = StatusText.rollbackTarget(ofDeployment: deployment.statusDescription) != nil
+    guard deployment.wasRolledBack || deployment.status == .failed && saysRollback else { return nil }
+
     let path = "/v1/job/\(deployment.jobID.pathEncoded)/deployment"
     var index: UInt64 = 0
     // It begins with the evaluation that the failure has made: a moment later.
@@ -230,7 +233,7 @@ struct Monitor {
             "Allocation \"\(id)\" status changed: \"\(before.rawValue)\" -> \"\(allocation.clientStatus.rawValue)\"")
         }
       } else {
-        // "Modified" is an update in place. Servers of older releases also list what the evaluation has stopped.
+        // "Modified" is an update in place. Nomad also lists what the evaluation has stopped.
         let isCreated: Bool = allocation.createIndex >= evaluation.createIndex
         guard isCreated || allocation.desiredStatus == .run else { return }
         let verb: String = isCreated ? "created" : "modified"

@@ -62,7 +62,7 @@ struct VerdictWatch {
     query = ["allocation": "\(allocation)"]
   }
 
-  /// Nil from Nomad and from servers up to 0.4, which give no verdicts.
+  /// Nil from Nomad, which gives no verdicts.
   func current() throws -> JobVerdict? {
     try invocation.client.optional("/v1/job/\(job.id.pathEncoded)/verdict", query, namespace: job.namespace)
   }

@@ -50,7 +50,7 @@ extension AllocationMachine {
     let isStillWanted: Bool = record.desiredStatus == .run || isBatch && record.clientStatus == .lost
     if update.endCause == .stopped, isStillWanted {
       update.clientStatus = .lost
-      update.clientDescription = LegacyText.interrupted
+      update.clientDescription = StatusText.interrupted
       update.endCause = .interrupted
     }
     return update

@@ -340,10 +340,10 @@ package struct AllocationMachine: Sendable {
     if machines.allSatisfy(\.isDead) {
       if machines.isEmpty { return (.pending, "No tasks have started") }
       if isStandby {
-        return failed ? (.failed, LegacyText.failedToPrepare) : (.complete, LegacyText.stoppedBeforeStart)
+        return failed ? (.failed, StatusText.failedToPrepare) : (.complete, StatusText.stoppedBeforeStart)
       }
       if failed { return (.failed, "Failed tasks") }
-      return (.complete, ranOutOfTime ? LegacyText.outOfTime : "All tasks have completed")
+      return (.complete, ranOutOfTime ? StatusText.outOfTime : "All tasks have completed")
     }
     if failed || machines.contains(where: { $0.isRunning || $0.mayHaveProcess && $0.attempt > 0 && $0.killAsked }) {
       return (.running, "Tasks are running")

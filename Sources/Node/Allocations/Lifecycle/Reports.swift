@@ -50,7 +50,7 @@ extension Allocation {
     var update: AllocationClientUpdate = .init()
     update.id = id
     update.clientStatus = isWanted ? .lost : .complete
-    update.clientDescription = isWanted ? LegacyText.interrupted : LegacyText.stoppedBeforeStart
+    update.clientDescription = isWanted ? StatusText.interrupted : StatusText.stoppedBeforeStart
     update.endCause = isWanted ? .interrupted : .stopped
     update.taskStates = taskStates
     return update

@@ -72,13 +72,13 @@ package struct RestartTracker: Sendable, Equatable {
     count += 1
     if count > policy.attempts {
       let reason =
-        "\(LegacyText.attemptsExceeded) \(policy.attempts) in interval \(policy.interval) and mode is \"\(policy.mode)\""
+        "\(StatusText.attemptsExceeded) \(policy.attempts) in interval \(policy.interval) and mode is \"\(policy.mode)\""
       if !policy.waitsForNextInterval { return .fail(reason: reason) }
       let rest = (intervalStart + policy.interval) - now
       // The restart after the wait belongs to the next interval and is its first.
       return .restart(after: max(rest, .zero) + spread(policy.delay, jitter), reason: reason)
     }
-    return .restart(after: spread(policy.delay, jitter), reason: LegacyText.restartWithinPolicy)
+    return .restart(after: spread(policy.delay, jitter), reason: StatusText.restartWithinPolicy)
   }
 
   private func spread(_ delay: Nanoseconds, _ jitter: UInt64) -> Nanoseconds {

@@ -34,7 +34,7 @@ extension AllocationRunner {
   package var retainsDisk: Bool { allocation.diskOrder?.retains == true }
   package var requiresDisk: Bool { plan.group.requiresData }
 
-  /// Servers before 0.4 give no orders. Then the data is that of the previous allocation.
+  /// A stored allocation may have been placed without an order. Its data is then that of the previous allocation.
   var diskOrder: DiskOrder? {
     if let order = allocation.diskOrder { return order }
 

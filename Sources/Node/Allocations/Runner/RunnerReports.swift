@@ -70,7 +70,7 @@ extension AllocationRunner {
   var currentUpdate: AllocationClientUpdate {
     var update: AllocationClientUpdate = machine.report(for: allocation)
     if update.clientStatus == .running, exceedsDisk {
-      update.clientDescription += "; \(LegacyText.exceedsDisk) of \(diskLimitMB) MiB"
+      update.clientDescription += "; \(StatusText.exceedsDisk) of \(diskLimitMB) MiB"
     }
     update.deploymentID = watchedDeployment
     update.condition.refusesResize = refusesResize

@@ -73,7 +73,7 @@ extension AllocationRunner {
     if machine.finished {
       throw ClientError(.conflict, "allocation \(id) has ended (restart of an alloc that should not run)")
     }
-    handle(.restart(tasks: names, all: all, reason: LegacyText.userRestart))
+    handle(.restart(tasks: names, all: all, reason: StatusText.userRestart))
     handle(.verify(plan.restartWatch(now: .now)))
   }
 

@@ -1,6 +1,6 @@
 internal import Async
 public import ClientConfig
-internal import Codec
+public import Codec
 internal import DriverManagement
 internal import Fingerprint
 public import Images
@@ -96,15 +96,19 @@ public actor Client {
 
   /// Looks at the host, takes back what an earlier agent ran, and begins to talk to the servers. Returns when tasks are
   /// back in hand, before a server was reached.
+  /// - Parameter askingVersion: see `ServerLink.VersionQuery`.
   /// - Throws: `.system` when the data directory or the database cannot be used.
-  public func start() async throws(ClientError) {
+  public func start(
+    askingVersion: @escaping @Sendable (RPCConnection, Identifier, Identifier) async throws -> String = { _, _, _ in ""
+    }
+  ) async throws(ClientError) {
     try await ensureDirectories()
     identity = try await loadIdentity()
     let epoch: UInt32 = await ReportEpoch.next(in: store, log: log)
     updates.begin(epoch: epoch)
     bootEpoch = await ReportEpoch.ofBoot(epoch, in: store, log: log)
     metadata = try await NodeMetadataStore(fixed: configuration.meta, store: store)
-    let servers: ServerLink = makeServerLink()
+    let servers: ServerLink = makeServerLink(askingVersion)
     let changed: @Sendable () async -> Void = { [weak self] in await self?.refreshNode() }
     let features: NodeFeatures = try await NodeFeatures(
       configuration, servers: servers, drivers: drivers, store: store, log: log
@@ -180,7 +184,7 @@ public actor Client {
     }
   }
 
-  private func makeServerLink() -> ServerLink {
+  private func makeServerLink(_ askVersion: @escaping ServerLink.VersionQuery) -> ServerLink {
     ServerLink(
       endpoint: endpoint, servers: configuration.servers, identity: identity,
       client: ServerLink.Client(
@@ -188,7 +192,8 @@ public actor Client {
         received: { [weak self] message in await self?.received(message) }, updates: updates,
         hasAllocations: { [weak self] in await self?.runners.isEmpty == false },
         isReached: { [weak self] reached in await self?.serversAreReached(reached) },
-        introductionToken: { [token = IntroductionToken(configuration), log] in await token.read(log: log) }),
+        introductionToken: { [token = IntroductionToken(configuration), log] in await token.read(log: log) },
+        askVersion: askVersion),
       log: log.named("rpc"))
   }
 

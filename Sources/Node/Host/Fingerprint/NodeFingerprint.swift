@@ -162,11 +162,8 @@ package struct NodeFingerprint: Sendable {
       "os.signals": SignalNames.all.map(\.name).sorted().joined(separator: ","),
       "unique.hostname": hostname,
       "nomad.version": configuration.compatibleNomadVersion, "serai.version": configuration.version,
-      Node.standbyAttribute: "1", Node.checkpointAttribute: "true", Node.gangLeaderAttribute: "true",
-      Node.resizeAttribute: "true",
-      Node.diskOrdersAttribute: "true",
       // Nomad adds a constraint on the first to every job with a service, and exported jobs carry it.
-      "nomad.service_discovery": "true", ServiceAttribute.consulServices: "true", MeshTask.attribute: "true",
+      "nomad.service_discovery": "true",
       "nomad.bridge.hairpin_mode": String(configuration.networks.hairpin == true),
       "nomad.revision": "serai-\(configuration.version)",
     ]

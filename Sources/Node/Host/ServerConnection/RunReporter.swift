@@ -4,7 +4,7 @@ package import Model
 
 /// Sends run records to the servers, apart from the allocation updates, which must never wait for them.
 ///
-/// Records wait in memory while no server takes them: during an outage, or until all servers are upgraded.
+/// Records wait in memory while no server takes them.
 package actor RunReporter {
   private let servers: ServerLink
   private let log: Logger

@@ -9,6 +9,10 @@ package import Transport
 /// This client's way to the servers: one connection at a time, registered, with heartbeats and the stream of
 /// allocations over it; when it breaks, the next server is tried. Tasks do not notice.
 package actor ServerLink {
+  /// Asks a server's API for its version, in the name of a registered node. Servers up to 0.5 tell it in no other way.
+  package typealias VersionQuery =
+    @Sendable (RPCConnection, _ node: Identifier, _ secret: Identifier) async throws -> String
+
   /// What the link needs of the client.
   package struct Client: Sendable {
     /// The node as it is to be registered now.
@@ -23,18 +27,24 @@ package actor ServerLink {
     var isReached: @Sendable (Bool) async -> Void
     /// The introduction token, or "".
     var introductionToken: @Sendable () async -> String = { "" }
+    var askVersion: VersionQuery
 
     package init(
       node: @escaping @Sendable () async -> Node, received: @escaping @Sendable (NodeAllocationsMessage) async -> Void,
       updates: UpdateQueue, hasAllocations: @escaping @Sendable () async -> Bool,
       isReached: @escaping @Sendable (Bool) async -> Void,
-      introductionToken: @escaping @Sendable () async -> String = { "" }
+      introductionToken: @escaping @Sendable () async -> String = { "" },
+      askVersion: @escaping VersionQuery = { _, _, _ in "" }
     ) {
       (self.node, self.received, self.updates, self.hasAllocations, self.isReached, self.introductionToken) = (
         node, received, updates, hasAllocations, isReached, introductionToken
       )
+      self.askVersion = askVersion
     }
+  }
 
+  private struct OutdatedServer: Error {
+    let refusal: String
   }
 
   /// Every request carries it.
@@ -51,6 +61,8 @@ package actor ServerLink {
   private var fresh: Set<String> = []
   /// Servers that did not know this node, since it was registered last.
   private var strangers: Set<String> = []
+  /// Servers that were too old when they were last asked.
+  private var outdated: Set<String> = []
   private var registered: RPCConnection?
   /// A change of the node has not reached the servers, which may go on placing work on a failed device.
   private var hasUnreportedChange: Bool = false
@@ -64,9 +76,7 @@ package actor ServerLink {
   package private(set) var acceptance: (id: Identifier, node: Node, at: Int64)?
   /// Whether the servers had ACLs on when they last answered.
   package private(set) var enforcesACLs: Bool = false
-  /// Whether the servers answer a report of image digests.
-  package private(set) var agreesOnImages: Bool = false
-  /// Whether they hand out turns for template changes. Until one has answered, changes are held back.
+  /// Whether the servers hand out turns for template changes. Until one has answered, changes are held back.
   package nonisolated var rollsOutTemplates: Bool { handsOutTurns.load(ordering: .relaxed) }
   private nonisolated let handsOutTurns: Atomic<Bool> = Atomic(true)
   /// What the servers said of this node last.
@@ -224,7 +234,9 @@ package actor ServerLink {
         continue
       } catch {
         if isClosed { return }
-        if let error = error as? RPCError, error.code == .cancelled {
+        if let error = error as? OutdatedServer {
+          log.error(error.refusal)
+        } else if let error = error as? RPCError, error.code == .cancelled {
           log.info("going to another server", ["reason": error.message])
           isPlanned = true
         } else if let error = error as? RPCError, error.code == .certificate {
@@ -282,6 +294,9 @@ package actor ServerLink {
     // Those before it did not answer: they come last from now on.
     if let place = servers.firstIndex(of: address) { servers = Array(servers[place...] + servers[..<place]) }
     defer { connection.close(RPCError(.unavailable, "the connection to the server has ended")) }
+    // Registering would make the node ready again, and have work placed on it.
+    if outdated.contains(address) { try await refuseIfOutdated(address, over: connection) }
+
     let node = await client.node()
     let hasCluster = await client.hasAllocations() || heartbeat != nil
     let answer: NodeHeartbeatResponse
@@ -295,6 +310,8 @@ package actor ServerLink {
         ["server": address])
       return
     }
+    try await refuseIfOutdated(address, running: answer.serverVersion, over: connection)
+
     strangers = []
     onRegistered()
     isNow(connection)
@@ -309,6 +326,22 @@ package actor ServerLink {
       defer { group.cancelAll() }
       try await group.next()
     }
+  }
+
+  /// Throws for a server that is too old, and keeps it from giving up this node's allocations meanwhile.
+  /// - Parameter known: its version, or "" if it has to be asked.
+  private func refuseIfOutdated(_ address: String, running known: String = "", over connection: RPCConnection)
+    async throws
+  {
+    outdated.remove(address)
+    let version = known.isEmpty ? try await client.askVersion(connection, identity.id, identity.secretID) : known
+    guard let refusal = SeraiVersion.refusal(of: "server \(address)", running: version) else { return }
+    outdated.insert(address)
+
+    // A node that is `initializing` gets nothing new and loses nothing. If this heartbeat fails, the next attempt repeats it.
+    let beat = NodeUpdateStatusRequest(nodeID: identity.id, secretID: identity.secretID, status: .initializing)
+    _ = try? await send(beat, over: connection)
+    throw OutdatedServer(refusal: refusal)
   }
 
   /// A server that does not know this node may have lost its data and made a cluster of its own, where every task would end. It
@@ -357,7 +390,6 @@ package actor ServerLink {
     }
     heartbeat = (answer.heartbeatTTL, Clock.monotonicNanoseconds)
     enforcesACLs = answer.enforcesACLs
-    agreesOnImages = answer.agreesOnImages
     handsOutTurns.store(answer.rollsOutTemplates, ordering: .relaxed)
     standing = (answer.status, answer.isIneligible)
   }

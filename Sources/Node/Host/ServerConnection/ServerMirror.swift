@@ -1,4 +1,4 @@
-package import Async
+internal import Async
 internal import Locks
 package import Workload
 
@@ -34,26 +34,19 @@ package final class ServerMirror<Contents: MirroredContents>: Sendable {
   private let fetch: Fetch
   private let pause: Duration
   private let changes: Signal = Signal()
-  private let observer: Signal?
   private let state: Mutex<State> = Mutex(State())
 
   /// - Parameter pause: between two queries, so that a burst of changes costs the servers few answers.
-  /// - Parameter observer: is notified after each answer.
-  package init(pause: Duration, observer: Signal? = nil, fetch: @escaping Fetch) {
-    (self.pause, self.observer, self.fetch) = (pause, observer, fetch)
+  package init(pause: Duration, fetch: @escaping Fetch) {
+    self.pause = pause
+    self.fetch = fetch
   }
-
-  /// As `contents`, but it does not begin to follow the servers.
-  package var current: Contents? { state.withLock { $0.contents } }
 
   /// Nil until the servers have answered for the first time.
   package var contents: Contents? {
     start()
     return state.withLock { $0.contents }
   }
-
-  /// Why the copy may be out of date.
-  var problem: ClientError? { state.withLock { $0.problem } }
 
   /// Begins to follow the servers, unless it does so already.
   package func start() {
@@ -105,6 +98,5 @@ package final class ServerMirror<Contents: MirroredContents>: Sendable {
   private func publish(_ change: (inout State) -> Void) {
     state.withLock { change(&$0) }
     changes.notify()
-    observer?.notify()
   }
 }

@@ -278,8 +278,6 @@ package final class ClientNetworks: Sendable {
   /// Adds the network modes that the node offers, and the reasons for those that it does not.
   package func describe(_ node: inout Node) async {
     await state.withLock { $0.probing }?.value
-    node.attributes[NetworkAttribute.dns] = "true"
-    node.attributes[NetworkAttribute.named] = "true"
     let reserved: [String] =
       [node.reservedResources?.networks.reservedHostPorts ?? ""] + configuration.agentPorts.map(String.init)
     node.reservedResources?.networks.reservedHostPorts = reserved.filter { !$0.isEmpty }.joined(separator: ",")

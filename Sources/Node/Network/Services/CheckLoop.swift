@@ -59,7 +59,7 @@ extension HookContext {
   /// Acts on a check's `check_restart`.
   func restart(for check: PlannedCheck, output: String) {
     log.info("restarting because a check is failing", ["check": check.name, "output": output])
-    let reason: String = LegacyText.restartReason(forCheck: check.name)
+    let reason: String = StatusText.restartReason(forCheck: check.name)
 
     // Any task may be the one behind a group's service. The `task` of its script only says where that runs.
     for name in check.task.isEmpty ? machine.order : [check.task] {

@@ -40,8 +40,6 @@ struct CatalogHub {
   private var followed: [Identifier: Set<CatalogTopic>] = [:]
   private var unsent: [Identifier: [Frame]] = [:]
 
-  var topicCount: Int { topics.count }
-
   /// - Parameter source: the one of the last `advance`.
   mutating func take(_ interest: CatalogInterest, of node: Identifier, from source: CatalogSource) {
     for topic in interest.removed.compactMap(CatalogTopic.init(parsing:)) { remove(node, from: topic) }

@@ -176,6 +176,7 @@ public struct Joining: Subsystem {
     await logMismatchedBootstrapExpect(than: expect)
     let others = links.pool.filter {
       $0.status == .alive && $0.region == configuration.region && !$0.id.isNone && $0.expect == expect
+        && $0.refusal == nil
     }
     guard others.count >= expect - 1, others.allSatisfy({ ServerID(id) < ServerID($0.id) }) else { return }
     // Servers beyond the expected number join a moment later.

@@ -26,6 +26,9 @@ final class PeerLinks: Sendable {
     var gone: [ServerID: ServerMember] = [:]
     /// What servers of the pool that are no members said of themselves.
     var joinable: [ServerID: Bool] = [:]
+    /// Why servers of the pool are too old to talk to. Only gossip says so, never stored data: a server that is not known may
+    /// have been upgraded.
+    var refusals: [ServerID: String] = [:]
     var links: [ServerID: PeerLink] = [:]
     /// Streams of other servers that take messages to them too.
     var returning: [ServerID: RPCStream] = [:]
@@ -106,6 +109,8 @@ final class PeerLinks: Sendable {
 
       let present: Set<ServerID> = Set(contents.pool.values.map { ServerID($0.id) })
       contents.joinable = contents.joinable.filter { present.contains($0.key) }
+      contents.refusals = [:]
+      for server in contents.pool.values { contents.refusals[ServerID(server.id)] = server.refusal }
 
       guard let former, contents.members[ServerID(former.id)] != nil,
         !contents.pool.values.contains(where: { $0.id == former.id })
@@ -144,6 +149,9 @@ final class PeerLinks: Sendable {
     }.map(\.rpcAddress)
   }
 
+  /// Whether a server is too old to take part in the consensus. It would drop the fields of entries that it does not know.
+  func refuses(_ server: ServerID) -> Bool { contents.withLock { $0.refusals[server] != nil } }
+
   /// Where a server is reached now.
   func address(of server: ServerID) -> String? { contents.withLock { $0.address(of: server) } }
 
@@ -162,7 +170,8 @@ final class PeerLinks: Sendable {
           }
         return AutopilotServer(
           id: id, name: member.name, address: MemberAddress(member.rpcAddress, member.id).text, state: state,
-          mayJoin: contents.joinable[id] ?? false, life: member.life, logFormat: member.logFormat)
+          mayJoin: contents.joinable[id] == true && contents.refusals[id] == nil, life: member.life,
+          logFormat: member.logFormat)
       }
     }
   }
@@ -173,7 +182,7 @@ final class PeerLinks: Sendable {
       contents.pool.values.filter { member in
         let id = ServerID(member.id)
         return member.status == .alive && member.region == region && !member.id.isNone && contents.members[id] == nil
-          && contents.joinable[id] != true
+          && contents.joinable[id] != true && contents.refusals[id] == nil
       }
     }
   }
@@ -196,14 +205,13 @@ final class PeerLinks: Sendable {
   }
 
   /// Takes the messages that come on another server's stream, to its end.
-  /// - Parameter isTwoWay: that server takes messages on it too.
-  func takeMessages(_ stream: RPCStream, isTwoWay: Bool) async throws {
+  func takeMessages(_ stream: RPCStream) async throws {
     guard let inbox = contents.withLock({ $0.inbox }) else {
       throw RPCError(.unimplemented, "this server is starting: try again")
     }
     stream.takeMessages(into: inbox) { [weak self, weak stream] message in
       // Either server's would do, but both have to use the same one.
-      if isTwoWay, message.from < message.to { self?.contents.withLock { $0.returning[message.from] = stream } }
+      if message.from < message.to { self?.contents.withLock { $0.returning[message.from] = stream } }
     }
     defer { endReturning(stream) }
     // To the end of the stream; what came with it was taken above.
@@ -225,6 +233,7 @@ final class PeerLinks: Sendable {
   func connection(
     to server: ServerID, timeout: Duration = PeerLinks.connectTimeout
   ) async throws(RPCError) -> RPCConnection {
+    if let refusal = contents.withLock({ $0.refusals[server] }) { throw RPCError(.unavailable, refusal) }
     guard let link = link(to: server) else { throw RPCError(.unavailable, "no address of server \(server) is known") }
     return try await link.connection(timeout: timeout)
   }
@@ -247,6 +256,7 @@ final class PeerLinks: Sendable {
   private func link(to server: ServerID) -> PeerLink? {
     // It is made under the lock, so that no change of the address can pass unnoticed.
     let (link, isNew) = contents.withLock { contents -> (PeerLink?, Bool) in
+      guard contents.refusals[server] == nil else { return (nil, false) }
       if let known = contents.links[server] { return (known, false) }
       guard !contents.isClosed, let endpoint = contents.endpoint, let inbox = contents.inbox else {
         return (nil, false)

@@ -32,8 +32,6 @@ public struct RaftStatus: Sendable {
   public var isTakingOver = false
   /// Whether this server is the whole cluster: nobody can have overtaken what it knows.
   public var isAlone = false
-  /// Whether all members read the entries of standbys, image digests and template rollouts.
-  var supportsRollouts: Bool = false
   /// The current term.
   public var term: UInt64 = 0
   /// The last entry of the log.

@@ -2,10 +2,9 @@ internal import Codec
 
 /// What servers ask of each other, beside the requests of clients that they hand on.
 enum ServerRPC {
-  /// A stream of the consensus' messages, each with its length before it. Nothing comes back on it unless it was opened with
-  /// `twoWay`.
+  /// A stream of the consensus' messages in both directions, each with its length before it.
   static let consensus = "Server.Consensus"
-  /// Who opens the stream takes messages on it. Versions before this one open it with nothing, and look at nothing here.
+  /// What the stream is opened with. Without it, a server of 0.5 sends nothing back on the stream.
   static let twoWay: [UInt8] = [1]
   /// `ForwardedCall` → the answer of the method that it names. Refused with `noLeader` by a server that does not lead.
   static let forward = "Server.Forward"

@@ -69,14 +69,13 @@ extension ServerCore {
 
   /// Whether the log has all this already. A client that has lost its server repeats what the next one may lack.
   private func areDurable(_ updates: [AllocationStatusChange]) -> Bool {
-    let storesOrder: Bool = look { $0.allRead(LogFormat.orderedReports) }
     for update in updates {
       guard let known = look({ $0.state.reader.allocation(update.id) }), update.repeats(known.value),
         let durable = committed.reader.allocation(update.id), durable.value.modifyIndex == known.value.modifyIndex
       else { return false }
 
       // A higher number means that a different report may still be on its way. Only the stored number keeps that one out.
-      if storesOrder, !known.value.isClientTerminal, update.sequence > durable.value.reportSequence { return false }
+      if !known.value.isClientTerminal, update.sequence > durable.value.reportSequence { return false }
     }
     let now: UInt64 = instant().monotonic
     return !updates.isEmpty && failure == nil && look { $0.isLeading && $0.core.isSurelyLeading(at: now) }

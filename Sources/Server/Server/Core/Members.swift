@@ -91,7 +91,6 @@ extension ServerCore {
     return [ourselves]
       + links.autopilotServers().map { server in
         var server = server
-        if removed.contains(.init(id: server.id, life: server.life)) { server.mayJoin = false }
         if server.logFormat < logFormat { server.mayJoin = false }
         server.hasKeys = variableKeys?.isHeld(by: server.id) ?? true
         return server
@@ -125,12 +124,6 @@ extension ServerCore {
     try requireMajority(without: member, since: began)
     // A server that gossip has forgotten is in none of its lives here.
     let gone = Membership.Removed(id: member, life: servers.first { $0.id == member }?.life ?? 0)
-    guard LogFormat.common(current, servers, ourselves: replica.id) >= 2 else {
-      // Some server could not read it in the log: this one remembers it as long as it leads.
-      try change(current.with(left))
-      removed.insert(gone)
-      return
-    }
     try change(Membership(left, removed: current.removed.filter { $0.id != member } + [gone]))
   }
 

@@ -93,8 +93,6 @@ actor ServerCore {
   var shownMembers = ShownMembers()
   /// Whether the first turn has published a status.
   var hasPublishedStatus = false
-  /// Members that an operator took out while some server could not read in the log that they stay out.
-  var removed: Set<Membership.Removed> = []
   /// When the queued calls, heartbeats among them, were last taken in.
   private var heardUntil: Timestamp?
 
@@ -224,7 +222,6 @@ actor ServerCore {
     hasPublishedStatus = true
     var new = look { RaftStatus($0, id: id, members: &shownMembers, now: Clock.bootNanoseconds) }
     new.leaderless = leaderless
-    new.supportsRollouts = look { $0.allRead(LogFormat.rollouts) }
     raftStatus.publish(new)
     return CoreExecutor.Turn(next: nextTurn(), isBusy: isBusy)
   }
@@ -264,6 +261,7 @@ actor ServerCore {
       logger.info("the disk accepts writes again")
       lastStorageError = nil
       replica.storageRecovered(recovered, state: state, at: instant())
+    case .message(let message) where links.refuses(message.from): break
     case .message(let message):
       metrics.raft.received(message, clock: monotonic)
       replica.receive(message, at: instant())

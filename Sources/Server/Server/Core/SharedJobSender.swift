@@ -14,21 +14,12 @@ struct SharedJobSender {
     var lastUse: UInt64
   }
 
-  private let isAccepted: Bool
   private var sent: [ObjectIdentifier: Sent] = [:]
   private var uses: UInt64 = 0
-
-  /// - Parameter isAccepted: false for a client that expects a job in every allocation. It gets the allocation's own
-  ///   group only, so that a message does not grow with the square of the number of groups.
-  init(isAccepted: Bool) { self.isAccepted = isAccepted }
 
   /// A message with these allocations and the jobs that the client lacks for them.
   mutating func message(for allocations: [Shared<StoredAllocation>]) -> NodeAllocationsMessage {
     var message = NodeAllocationsMessage()
-    guard isAccepted else {
-      message.allocations = allocations.map { $0.value.allocation(includingJob: true).withOwnGroupOnly() }
-      return message
-    }
     for allocation in allocations {
       message.allocations.append(allocation.value.allocation(includingJob: false))
       // A client never starts one that has ended; if it still runs it, it has the job.

@@ -47,10 +47,13 @@ final class RegionLinks: Sendable {
     guard !alive.isEmpty else {
       throw RPCError(.unavailable, "all its servers have failed or are cut off: see `serai server members`")
     }
+    let supported: [ServerMember] = alive.filter { $0.refusal == nil }
+    if supported.isEmpty, let refusal = alive[0].refusal { throw RPCError(.unavailable, refusal) }
+
     let attempt = try links.withLock { links throws(RPCError) in
       var link: Link = links[region] ?? Link()
       if let failure = link.failure, failure.until > .now { throw failure.error }
-      let attempt = link.attempt ?? Task { await choose(among: alive, in: region) }
+      let attempt = link.attempt ?? Task { await choose(among: supported, in: region) }
       link.attempt = attempt
       links[region] = link
       return attempt

@@ -31,7 +31,7 @@ struct ReplicationAnswer: Record {
   var isPartial: Bool = false
   /// The index of the state that was compared.
   var index: UInt64 = 0
-  /// That state's `restoredAt`. Release 0.4 does not send it.
+  /// That state's `restoredAt`.
   var restoredAt: UInt64 = 0
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {

@@ -62,7 +62,7 @@ enum RolloutStep: Equatable {
       {
         self = .wait(
           "Deployment is complete, but did not succeed in region \"\(ended.name)\": run the job again, or accept it here "
-            + "with `\(LegacyText.unblockCommand) -region \(shellWord(region)) \(deployment)`")
+            + "with `\(StatusText.unblockCommand) -region \(shellWord(region)) \(deployment)`")
       } else {
         self = incomplete.first.map { waiting("complete", for: $0) } ?? .succeed
       }

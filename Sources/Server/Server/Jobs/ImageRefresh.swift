@@ -34,7 +34,7 @@ struct ImageRefresh: Sendable {
       let own: [StoredAllocation] = all.filter { $0.groupName == group.name }
       guard let found = try await Self.lookUp(group, through: own, state, clients) else {
         warnings.append(
-          "the images of group \"\(group.name)\" were not refreshed, because no node could be asked: refresh again when the group runs them on a client of release 0.3 or later"
+          "the images of group \"\(group.name)\" were not refreshed, because no node could be asked: refresh again when the group runs them"
         )
         continue
       }
@@ -64,8 +64,7 @@ struct ImageRefresh: Sendable {
         allocation.group?.containers.contains { $0.name == task.name && $0.config["image"] == task.config["image"] }
           == true
       }.map(\.name)
-      guard !request.tasks.isEmpty, let node = state.node(allocation.nodeID)?.value, node.status == .ready,
-        node.takesStandbys
+      guard !request.tasks.isEmpty, let node = state.node(allocation.nodeID)?.value, node.status == .ready
       else { continue }
       do throws(RPCError) {
         let response: ImageLookupResponse = try await clients.call(

@@ -108,7 +108,7 @@ public struct JobEndpoints: Subsystem {
     return answer(id, applied)
   }
 
-  /// An entry of its own, which servers of earlier versions know. Where it fails, the job can be stopped once more.
+  /// This is an entry of its own. Where it fails, the job can be stopped once more.
   private func forgoShutdownDelay(of key: JobKey) async throws(ServerError) {
     _ = try await core.propose { state throws(ServerError) in
       var payload = AllocationTransitions()

@@ -12,33 +12,28 @@ public struct MeshEndpoints: Subsystem {
   func joinMesh(_ request: NodeMeshRequest) async throws -> MeshTrust {
     try await confirmRead(isConsistent: false)
     _ = try await activeMeshAuthority()
-    return meshTrust(reader, omitsIntentions: request.omitsIntentions)
+    return meshTrust(reader)
   }
 
   func watchMesh(_ request: NodeMeshRequest) async -> MeshTrust {
     let deadline = now + min(max(request.wait, .zero), .minutes(5))
-    let keys: [WatchKey] = [.table(.meshAuthorities)] + (request.omitsIntentions ? [] : [.table(.intentions)])
-    let state = await reader(watching: keys, deadline: deadline) {
-      self.meshVersion($0, omitsIntentions: request.omitsIntentions) != request.version
+    let state = await reader(watching: [.table(.meshAuthorities)], deadline: deadline) {
+      self.meshVersion($0) != request.version
     }
-    return meshTrust(state, omitsIntentions: request.omitsIntentions)
+    return meshTrust(state)
   }
 
   /// The lowest bit is the default intention, which changes with a server's configuration and not with the log.
-  private func meshVersion(_ state: StateReader, omitsIntentions: Bool) -> UInt64 {
-    max(state.index(of: .meshAuthorities), omitsIntentions ? 0 : state.index(of: .intentions), state.restoredAt) << 1
+  private func meshVersion(_ state: StateReader) -> UInt64 {
+    max(state.index(of: .meshAuthorities), state.restoredAt) << 1
       | (allowsCallsByDefault ? 1 : 0)
   }
 
-  private func meshTrust(_ state: StateReader, omitsIntentions: Bool) -> MeshTrust {
+  private func meshTrust(_ state: StateReader) -> MeshTrust {
     var trust = MeshTrust()
     (trust.version, trust.roots, trust.allowsByDefault) = (
-      meshVersion(state, omitsIntentions: omitsIntentions), state.meshRoots, allowsCallsByDefault
+      meshVersion(state), state.meshRoots, allowsCallsByDefault
     )
-    if omitsIntentions { return trust }
-    trust.intentions = state.intentions.map { _, row in
-      Intention(from: row.value.source, to: row.value.destination, allows: row.value.allows)
-    }
     return trust
   }
 
@@ -74,7 +69,7 @@ public struct MeshEndpoints: Subsystem {
     let state = reader
     var signed = SignedMeshCertificate()
     (signed.lifetime, signed.rootID) = (configuration.mesh.certificateLifetime, authority.id.description)
-    signed.version = meshVersion(state, omitsIntentions: true)
+    signed.version = meshVersion(state)
     var subject = CertificateSubject(
       commonName: String(service.prefix(64)), days: 0, now: Int(now.nanoseconds / 1_000_000_000))
     subject.seconds = Int(signed.lifetime.count / 1_000_000_000)

@@ -65,6 +65,7 @@ public final class ConnectedClients: Subsystem {
       _ = try await client.connection.call(method: ClientRPC.ping, body: [], timeout: .seconds(1))
       return true
     } catch {
+      // The method has no handler: any answer shows that the client is there.
       return error.code == .unimplemented
     }
   }

@@ -19,7 +19,7 @@ struct RelayedNodeCall: Record {
 
 extension ConnectedClients {
   /// Calls a method of a node's client, whichever server it is connected to.
-  /// - Throws: `.unavailable` if it is connected to none, `.unimplemented` if it is too old for the method.
+  /// - Throws: `.unavailable` if it is connected to none.
   func call<Request: Record, Response: Record>(
     node: Identifier, _ method: String, _ request: Request, timeout: Duration
   ) async throws(RPCError) -> Response {

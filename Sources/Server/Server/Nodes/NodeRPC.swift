@@ -20,11 +20,42 @@ struct NodeRPC: Subsystem {
       try refuseCommandLineCertificate(of: request.connection, registering: registration.node)
       try await clients.refuseCopy(registration)
     }
+    let refusal = SeraiVersion.refusal(
+      of: "node \"\(registration.node.name)\"", running: registration.node.attributes["serai.version"] ?? "")
     let bytes = try await asLeader(request, isForwarded: isForwarded) {
-      Binary.encode(try await registerNode(registration))
+      guard let refusal else { return Binary.encode(try await registerNode(registration)) }
+      try await holdNode(of: registration, because: refusal)
+      throw RPCError(.invalid, refusal)
     }
+    // A leader of 0.5 accepts any client.
+    if let refusal { throw RPCError(.invalid, refusal) }
+
     let connection = isForwarded ? nil : request.connection
     return try await answered(bytes, registration.node.id, connection, process: registration.process)
+  }
+
+  /// Keeps the allocations of a client that is too old until it is upgraded.
+  ///
+  /// A node without heartbeats would be given up, and its tasks stopped when it returns. So each refused registration counts as a
+  /// heartbeat, and the node is `initializing`: it gets nothing new and loses nothing.
+  private func holdNode(of registration: NodeRegisterRequest, because refusal: String) async throws {
+    guard let node = await core.node(registration.node.id), [.ready, .initializing].contains(node.status) else {
+      return
+    }
+    try NodeAuthentication.check(node.secretID, registration.secretID, of: node.id)
+
+    if node.events.last?.message != refusal || node.status != .initializing {
+      var change = NodeStatusChange()
+      change.node = node.id
+      change.status = .initializing
+      change.message = refusal
+
+      var update = NodeStatusUpdate()
+      update.updates = [change]
+      _ = try await core.propose(.nodeStatusUpdate(update))
+      logger.error(refusal)
+    }
+    _ = try await core.heartbeat(node.id)
   }
 
   /// The CLI's certificate is in the hands of people, browsers and scrapers. A node made with it would get allocations with
@@ -80,13 +111,13 @@ struct NodeRPC: Subsystem {
     _ = try await authenticated(watch.nodeID, watch.secretID)
     clients.remember(request.connection, for: watch.nodeID)
     let feed: NodeFeeds.Feed = await core.openFeed(watch.nodeID)
-    try await send(feed, on: stream, watch, request.metrics)
+    try await send(feed, on: stream, request.metrics)
   }
 
   private func send(
-    _ feed: NodeFeeds.Feed, on stream: RPCStream, _ watch: NodeWatchAllocationsRequest, _ metrics: RequestMetrics?
+    _ feed: NodeFeeds.Feed, on stream: RPCStream, _ metrics: RequestMetrics?
   ) async throws {
-    var sender = SharedJobSender(isAccepted: watch.acceptsSharedJobs)
+    var sender = SharedJobSender()
     var rules: NamespaceRulesSender = feed.rules
     var isFirst: Bool = true
     for await delta in feed.deltas {
@@ -189,8 +220,9 @@ struct NodeRPC: Subsystem {
     response.servers = [configuration.advertisedRPCAddress] + links.aliveAddresses
     response.status = status
     response.enforcesACLs = configuration.acl.isEnabled
-    response.agreesOnImages = raftStatus.supportsRollouts
-    response.rollsOutTemplates = response.agreesOnImages && configuration.duties.rollsOutTemplates
+    response.serverVersion = SeraiVersion.text
+    response.agreesOnImages = true
+    response.rollsOutTemplates = configuration.duties.rollsOutTemplates
     let nodes: OrderedTable<Identifier, Shared<Node>> = reader.nodes
     response.isIneligible = nodes[node]?.value.schedulingEligibility == .ineligible
     // All clients together ask a thousand times a second at most.

@@ -6,24 +6,22 @@ internal import State
 /// What templates and `secret` blocks read of variables when ACLs are on: what the task's identity may.
 extension NodeQueries {
   func answerByIdentity(_ request: NodeVariablesRequest) async throws(ServerError) -> NodeVariablesResponse {
+    guard let task = request.reader else { throw ServerError(.permissionDenied, "the request names no task") }
+
     let key = VariableKey(request.namespace, request.path)
     @Sendable func index(_ state: StateReader) -> UInt64 {
       let changed = request.isPrefix ? nil : state.variables[key]?.value.modifyIndex
-      // For a client of an earlier release, a new allocation brings new rights.
-      let arrived =
-        request.reader == nil ? state.allocations(onNode: request.nodeID).map(\.value.createIndex).max() : nil
-      return max(changed ?? state.index(of: .variables), state.index(of: .aclPolicies), state.restoredAt, arrived ?? 0)
+      return max(changed ?? state.index(of: .variables), state.index(of: .aclPolicies), state.restoredAt)
     }
     let state = await reader(
       watching: [
         request.isPrefix ? .variables(withPrefix: key) : .variable(key), .table(.aclPolicies),
-        .nodeAllocations(request.nodeID),
       ],
       deadline: now + min(request.wait, .minutes(5))
     ) { index($0) > request.index }
-    let rights = readers(of: request, in: state).compactMap { try? acl.caller(for: $0).rights }
+    let rights = workload(of: task, on: request.nodeID, in: state).flatMap { try? acl.caller(for: $0).rights }
     func allows(_ capability: Capability, _ key: VariableKey) -> Bool {
-      rights.contains { $0.allows(capability, on: key.namespace, path: key.path) }
+      rights?.allows(capability, on: key.namespace, path: key.path) == true
     }
     var response = NodeVariablesResponse()
     response.index = index(state)
@@ -37,7 +35,7 @@ extension NodeQueries {
       }
     } else if allows(.variableRead, key) {
       response.variable = try await store.variable(key, in: state)
-    } else if let task = request.reader {
+    } else {
       let job: String = state.job(JobKey(task.namespace, task.jobID))?.spec.value.identityID ?? task.jobID
       throw ServerError(
         .permissionDenied,
@@ -47,23 +45,20 @@ extension NodeQueries {
     return response
   }
 
-  /// The task that asks, if it runs on the node. A client of an earlier release names none, and reads what any of its tasks may.
-  private func readers(of request: NodeVariablesRequest, in state: StateReader) -> [Workload] {
-    var workloads: [Workload] = []
-    for allocation in state.allocations(onNode: request.nodeID).lazy.map(\.value) where !allocation.isClientTerminal {
-      if let wanted = request.reader {
-        guard allocation.jobKey == JobKey(wanted.namespace, wanted.jobID), allocation.groupName == wanted.group else {
-          continue
-        }
-      }
-      for task in allocation.group?.tasks ?? [] where request.reader?.task ?? task.name == task.name {
-        var workload = Workload()
-        (workload.namespace, workload.jobID) = (allocation.jobKey.namespace, allocation.job.value.identityID)
-        (workload.group, workload.task, workload.allocationID) = (allocation.groupName, task.name, allocation.id)
-        if request.reader != nil { return [workload] }
-        workloads.append(workload)
-      }
+  /// The task that asks, if it runs on the node.
+  private func workload(of task: VariableReader, on node: Identifier, in state: StateReader) -> Workload? {
+    let allocation = state.allocations(onNode: node).lazy.map(\.value).first { allocation in
+      !allocation.isClientTerminal && allocation.jobKey == JobKey(task.namespace, task.jobID)
+        && allocation.groupName == task.group && allocation.group?.tasks.contains { $0.name == task.task } == true
     }
-    return workloads
+    guard let allocation else { return nil }
+
+    var workload = Workload()
+    workload.namespace = task.namespace
+    workload.jobID = allocation.job.value.identityID
+    workload.group = task.group
+    workload.task = task.task
+    workload.allocationID = allocation.id
+    return workload
   }
 }

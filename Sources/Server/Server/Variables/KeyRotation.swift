@@ -69,13 +69,6 @@ public struct KeyRotation: Subsystem {
         "the active key dates from \(activeSince), by a clock that was ahead: prepublish for later, or rotate with -now"
       )
     }
-    // An older server would forget the time.
-    if let old = links.pool.first(where: { member in
-      member.logFormat < Self.prepublishingFormat && raftStatus.peers.contains { $0.id == member.id }
-    }) {
-      throw ServerError(
-        .conflict, "server \(shown(old.id)) is too old to prepublish a key: upgrade it, or rotate with -now")
-    }
     // The first key must exist, or the new one would take its place.
     _ = try await keyring.variableCipher()
     let key: Blob = try await newKeyOnAll(variableKeys)
@@ -86,8 +79,6 @@ public struct KeyRotation: Subsystem {
     logger.info("prepublished a key", ["id": "\(cipher.keyID)", "time": "\(Timestamp(nanoseconds: time))"])
     return try rootKeys().first { $0.keyID == cipher.keyID } ?? RootKey()
   }
-
-  private static let prepublishingFormat: UInt8 = 4
 
   /// The leader's work: activates prepublished keys when their times come.
   func keepActivatingKeys() async {

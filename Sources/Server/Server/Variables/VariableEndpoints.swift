@@ -22,7 +22,7 @@ public struct VariableEndpoints: Subsystem {
   public func previousVersion(of key: VariableKey, in state: StateReader) async throws(ServerError) -> Variable? {
     guard let stored = state.variables[key]?.value else { return nil }
 
-    // Release 0.4 kept a version for every write, and equal writes that race still do.
+    // Equal writes that race each keep a version.
     let items = try opened(stored)?.items
     for version in stored.earlier {
       let earlier = try await decrypted(stored.at(version))

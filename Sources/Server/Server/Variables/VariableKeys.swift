@@ -32,7 +32,7 @@ public struct VariableKeyRing: Record, Equatable {
   public var activeSince: Int64 = 0
   /// The orders for times after `activeSince`, the earliest first. An order ends when any key is activated at or after its time.
   public var activations: [KeyTime] = []
-  /// When keys were made, the earliest first. Servers before 0.3.0 do not keep this.
+  /// When keys were made, the earliest first. A key may be missing here.
   public var creations: [KeyTime] = []
 
   /// No keys.
@@ -44,7 +44,7 @@ public struct VariableKeyRing: Record, Equatable {
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Keys", &keys)
-    // 2 was a flag once, which older servers still send.
+    // Tag 2 is taken in stored key rings.
     v.field(3, "ActiveSince", &activeSince)
     v.field(4, "Activations", &activations)
     v.field(5, "Creations", &creations)

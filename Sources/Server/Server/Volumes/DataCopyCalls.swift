@@ -11,24 +11,14 @@ extension ConnectedClients {
 
   /// All copies on a node; none if it does not answer.
   func copies(on node: Identifier, measuring: Bool) async -> [DataCopy] {
-    // The node may be away or of an older release. Callers then show what the servers know.
+    // The node may be away. Callers then show what the servers know.
     (try? await ask(node, about: .none, measuring: measuring)) ?? []
   }
 
   /// One copy. Its condition is `unknown` if the node does not answer.
   func copy(_ id: Identifier, on node: Identifier, measuring: Bool = false) async -> DataCopy {
-    var copy = DataCopy(id, .unknown)
-
-    do throws(RPCError) {
-      copy = try await ask(node, about: id, measuring: measuring).first { $0.id == id } ?? DataCopy(id, .absent)
-    } catch {
-      // Clients up to release 0.4 keep no notes, and tell of their volumes only when they register.
-      if error.code == .unimplemented {
-        let offered = reader.node(node)?.value.hostVolumes.values.first { $0.id == id.description }
-        copy.condition = offered == nil ? .absent : .complete
-        copy.path = offered?.path ?? ""
-      }
-    }
+    let answer = try? await ask(node, about: id, measuring: measuring)
+    let copy = answer?.first { $0.id == id } ?? DataCopy(id, answer == nil ? .unknown : .absent)
     return attributing(copy, to: node)
   }
 

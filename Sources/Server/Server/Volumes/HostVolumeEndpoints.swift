@@ -142,7 +142,7 @@ public struct HostVolumeEndpoints: Subsystem {
     }
   }
 
-  /// Refuses to change a volume of `mkdir` whose data is missing. A client up to release 0.4 would create it again, empty.
+  /// Refuses to change a volume of `mkdir` whose data is missing.
   private func requireData(of specification: DynamicHostVolume) async throws(ServerError) {
     let volume = try Self.hostVolume(specification.id, specification.namespace, in: reader)
     guard volume.isMovable, volume.move == nil, reader.isMissing(volume) else { return }

@@ -72,7 +72,7 @@ public struct VolumeMoveEndpoints: Subsystem {
     else { throw overtaken }
   }
 
-  /// Nil where the size does not matter, and on a client of release 0.4, which measures nothing.
+  /// Nil where the size does not matter.
   private func usedBytes(of volume: DynamicHostVolume) async throws(ServerError) -> Int64? {
     guard volume.isMovable, volume.move == nil, volume.geometry == nil else { return nil }
 

@@ -120,9 +120,7 @@ extension HostVolumeEndpoints {
 
   /// Whether a node's record may still be the snapshot's, which lacks newer volumes.
   private static func mayHaveUnlistedVolumes(_ node: Node, restoredAt: UInt64) -> Bool {
-    // A client of release 0.4 never says that it has heard of a restore, so its every later outage would count.
-    guard DiskPolicy(of: node) != nil else { return node.status == .ready && node.modifyIndex <= restoredAt }
-    return node.createIndex < restoredAt && node.attributes[DataCopyRequest.restoreAttribute] != String(restoredAt)
+    node.createIndex < restoredAt && node.attributes[DataCopyRequest.restoreAttribute] != String(restoredAt)
   }
 
   private func offersUnknownVolume(_ node: Node, named name: String) -> Bool {
@@ -138,14 +136,8 @@ extension HostVolumeEndpoints {
     do throws(RPCError) {
       copies = try await clients.ask(node.id, about: .none, measuring: false)
     } catch {
-      guard error.code == .unimplemented else {
-        return "node \"\(node.name)\" does not answer, and may have \(forgotten): try again when it is back. "
-          + "If it is gone for good, remove it with `serai operator api -X PUT /v1/node/\(node.id)/purge`"
-      }
-
-      // Clients up to release 0.4 tell of their volumes only when they register.
-      guard offersUnknownVolume(node, named: new.name) else { return nil }
-      return "node \"\(node.name)\" has \(forgotten): register its directory, or upgrade that client and try again"
+      return "node \"\(node.name)\" does not answer, and may have \(forgotten): try again when it is back. "
+        + "If it is gone for good, remove it with `serai operator api -X PUT /v1/node/\(node.id)/purge`"
     }
 
     let namesakes = copies.filter { $0.volume?.name == new.name && $0.volume?.namespace == new.namespace }

@@ -131,7 +131,7 @@ extension AutoscalerSimulation {
       var scaling: JobScaling = JobScaling()
       (scaling.namespace, scaling.jobID, scaling.group) = (job.namespace, job.id, request.target["Group"] ?? "")
       (scaling.event.count, scaling.event.error, scaling.event.meta) = (request.count, request.error, request.meta)
-      if request.enforceIndex, bug != .skipsCheckAndSet { scaling.expectedIndex = request.jobModifyIndex }
+      if request.jobModifyIndex != 0, bug != .skipsCheckAndSet { scaling.expectedIndex = request.jobModifyIndex }
       return decide(.jobScaling(scaling), request.count, from: groupCount, policy, leader)
     case .record(var update):
       if bug == .skipsCheckAndSet { update.expectedIndex = state.reader.clusterScaling(policy)?.modifyIndex ?? 0 }

@@ -69,6 +69,7 @@ final class ClusterWorkload: Workload {
     duties.batchEvalGCThreshold = .seconds(5)
     duties.deploymentGCThreshold = .seconds(5)
     duties.jobGCThreshold = .seconds(9)
+    duties.preparesUpdates = simulator.plan.hasRollouts
     compared[host.place] = recovered.snapshot?.position.index ?? recovered.base.index
     return ReplicaServer(
       on: host, of: simulator, duties: duties, incarnation: incarnation, recovered: recovered, snapshot: snapshot,

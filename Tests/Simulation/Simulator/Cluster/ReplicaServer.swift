@@ -37,9 +37,6 @@ final class ReplicaServer: SimulatedServer {
       id: host.id, incarnation: incarnation, configuration: configuration, recovered: recovered,
       state: state ?? State(),
       random: RandomBits(seed: moment.jitter ^ 0x5EED), at: last)
-    // Entries about ACLs and volumes need servers that are known to read the newest log format.
-    replica.setLogFormats(
-      of: simulator.hosts.map { AutopilotServer(id: $0.id, name: "", address: "", state: .alive, mayJoin: true) })
   }
 
   var core: RaftCore { replica.core }

@@ -90,21 +90,19 @@ extension ClusterWorkload {
 
   /// A new allocation gets the present value.
   func configure(_ id: Identifier, on place: Int) {
-    guard var run = nodes[place].runs[id], readsConfiguration(run, on: place) else { return }
+    guard var run = nodes[place].runs[id], readsConfiguration(run) else { return }
     (run.rollout.value, run.rollout.lastGood, run.rollout.seen) = (rollouts.value, rollouts.value, rollouts.value)
     run.isBad = run.isBad || !rollouts.value.isMultiple(of: 2)
     nodes[place].runs[id] = run
   }
 
-  private func readsConfiguration(_ run: SimulatedNode.Run, on place: Int) -> Bool {
-    run.allocation.value.job.value.type == .service && nodes[place].registration.takesStandbys
-  }
+  private func readsConfiguration(_ run: SimulatedNode.Run) -> Bool { run.allocation.value.job.value.type == .service }
 
   func advanceTurns(on place: Int) {
     for id in nodes[place].runs.keys.sorted() {
       guard var run = nodes[place].runs[id], run.phase == .running else { continue }
       let (allocation, before): (StoredAllocation, TemplateTurn) = (run.allocation.value, run.rollout.turn)
-      if readsConfiguration(run, on: place) { advanceTurn(of: &run) }
+      if readsConfiguration(run) { advanceTurn(of: &run) }
       nodes[place].runs[id] = run
       if run.rollout.turn != before { note(id, on: place) }
       if run.rollout.turn.status.phase == .broken, simulator.random.chance(100) { end(id, on: place, failed: true) }
@@ -162,10 +160,10 @@ extension ClusterWorkload {
     rollouts.down.remove(allocation.nameIndex)
   }
 
-  /// Rollouts together never have more instances down than `max_parallel`. A restored state, and a node of an older release, void that.
+  /// Rollouts together never have more instances down than `max_parallel`. A restored state voids that.
   private func takeDown(_ allocation: StoredAllocation, _ cause: String) {
     guard allocation.jobKey.id == RolloutWorld.guarded, !rollouts.wasRestored,
-      nodes.allSatisfy(\.registration.takesStandbys), rollouts.records[allocation.id]?.isClientTerminal != true
+      rollouts.records[allocation.id]?.isClientTerminal != true
     else { return }
     let hasTwin: Bool = nodes.contains {
       $0.runs.contains {
@@ -220,8 +218,7 @@ extension ClusterWorkload {
       }
       guard !old.isTerminal, old.clientStatus == .running, new.isStoppedByUpdate, new.job.value.isLongRunning,
         new.nextAllocation != old.nextAllocation, let next = after[new.nextAllocation],
-        next.condition.preparation != .ready,
-        nodes.allSatisfy({ $0.registration.takesStandbys || $0.id != new.nodeID && $0.id != next.nodeID })
+        next.condition.preparation != .ready
       else { continue }
       simulator.checker.fail("\(account(of: new)) is stopped before \(account(of: next)) is prepared")
     }
@@ -231,7 +228,7 @@ extension ClusterWorkload {
   func rolloutUnrest(_ state: StateReader) -> String? {
     for node in nodes where simulator.plan.hasRollouts {
       for (_, run) in node.runs.sorted(by: { $0.key < $1.key })
-      where run.phase == .running && readsConfiguration(run, on: node.place) {
+      where run.phase == .running && readsConfiguration(run) {
         if run.rollout.value == rollouts.value, !run.rollout.isRestarting { continue }
         if run.serves, state.lacksInstanceOfFailedDeployment(run.allocation.value.jobKey) { continue }
         if run.serves, state.isLastOfSeveral(run.allocation.value) { continue }

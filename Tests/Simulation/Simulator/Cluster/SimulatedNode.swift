@@ -107,8 +107,6 @@ extension SimulatedNode {
     if !device.instances.isEmpty { resources.devices = [device] }
     node.nodeResources = resources
     if plan.hasVolumes { node.addPlugin(attaches: plan.attachesVolumes) }
-    // One node in some clusters is of an older release.
-    if plan.hasRollouts, place != 5 { node.attributes[Node.standbyAttribute] = "1" }
     registration = node
   }
 }

@@ -55,7 +55,7 @@ extension CombinedWorkload {
   private var leaderDryRun: DryRun? {
     guard let state = leader?.server.replica.state else { return nil }
 
-    let features = ClusterFeatures(usesStandbys: true, knowsReplacements: true)
+    let features = ClusterFeatures(usesStandbys: true)
     return DryRun(ClusterSnapshot(state, now: state.reader.time, features: features), queue: nil)
   }
 

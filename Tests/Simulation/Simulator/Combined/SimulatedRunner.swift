@@ -89,7 +89,7 @@ final class SimulatedRunner {
   func restart(reason: String) { handle(.restart(tasks: [SimulatedProcess.mainTask], all: false, reason: reason)) }
 
   func restartOnRequest() {
-    restart(reason: LegacyText.userRestart)
+    restart(reason: StatusText.userRestart)
     handle(.verify(plan.restartWatch(now: worker.now)))
   }
 

@@ -50,13 +50,6 @@ final class Worker {
     node.drivers["raw_exec"] = node.drivers["exec"]
     node.attributes["driver.raw_exec"] = "1"
     node.attributes["nomad.service_discovery"] = "true"
-    node.attributes[Node.standbyAttribute] = "1"
-    node.attributes[Node.resizeAttribute] = "1"
-    node.attributes[Node.checkpointAttribute] = "true"
-    node.attributes[Node.gangLeaderAttribute] = "true"
-    node.attributes[Node.diskOrdersAttribute] = "true"
-    node.attributes[HostVolumeMove.nodeAttribute] = "true"
-    node.attributes[HostVolumeMove.standbyAttribute] = "true"
     node.attributes["plugins.host_volume.mkdir.version"] = "1"
     if cluster.volumeSize > 0 { DiskPolicy(.measurement, enforcesAll: false).describe(&node) }
 

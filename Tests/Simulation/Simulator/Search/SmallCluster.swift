@@ -9,7 +9,7 @@ import State
 /// A leader without Raft, one job, and nodes that act only when an event says so. It is a value, so a search can branch from it.
 struct SmallCluster {
   static let key: JobKey = .init("default", "web")
-  private static let features: ClusterFeatures = .init(usesStandbys: true, knowsReplacements: true)
+  private static let features: ClusterFeatures = .init(usesStandbys: true)
   private static let mostDutiesAtOnce: Int = 500
 
   let setup: SmallSetup

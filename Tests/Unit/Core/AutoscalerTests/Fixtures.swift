@@ -88,7 +88,7 @@ struct Cluster {
     var waiting = WaitQueue()
     let context = waiting.context(
       for: JobKey(evaluation.namespace, evaluation.jobID),
-      in: ClusterSnapshot(state, now: situation.now, features: .init(usesStandbys: false, knowsReplacements: false)))
+      in: ClusterSnapshot(state, now: situation.now, features: .init(usesStandbys: false)))
     let result = Scheduler.schedule(evaluation, in: context, random: &random)
     try apply(.planResult(result.plan))
   }

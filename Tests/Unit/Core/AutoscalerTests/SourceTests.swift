@@ -62,7 +62,7 @@ struct ScalingSourceTests {
 
   private func missingNodes(_ cluster: Cluster, count: Int = 1) -> Reading {
     let snapshot = ClusterSnapshot(
-      cluster.state, now: cluster.situation.now, features: .init(usesStandbys: false, knowsReplacements: false))
+      cluster.state, now: cluster.situation.now, features: .init(usesStandbys: false))
     return SchedulerQuery(filter: NodeFilter(nodeClass: "a"), includesPool: false)
       .reading(in: DryRun(snapshot, queue: nil), policy: "pool", count: count)
   }

@@ -149,20 +149,6 @@ import Testing
     #expect(Membership(decoding: out.encoded) == out)
   }
 
-  @Test func entriesStayInTheFormatThatEveryMemberReads() throws {
-    let three = members([.voter, .voter, .voter])
-    var old = server(3)
-    old.logFormat = 1
-    #expect(LogFormat.common(three, [server(2), server(3)], ourselves: ServerID(1)) == LogFormat.newest)
-    #expect(LogFormat.common(three, [server(2), old], ourselves: ServerID(1)) == 1)
-    #expect(LogFormat.common(three, [server(2)], ourselves: ServerID(1)) == 1, "nobody knows what the third reads")
-    // Bytes of the first version wherever they can say it all.
-    #expect(three.encoded[0] == 1)
-    let out = Membership(members([.voter, .voter]).members, removed: [Membership.Removed(id: ServerID(9), life: 1)])
-    #expect(out.encoded[0] == 2)
-    #expect(decision(out, [server(2), old]) == nil, "it could not read who the members are")
-  }
-
   @Test func anotherAddressMakesNoOtherServer() throws {
     let three = members([.voter, .voter, .voter])
     let moved = try #require(decision(three, [server(2, at: "elsewhere"), server(3)]))

@@ -26,6 +26,8 @@ struct Group {
 
   init(voters: Int, _ configure: (inout ReplicaConfiguration) -> Void = { _ in }) {
     var configuration = ReplicaConfiguration()
+    // The played nodes prepare no standbys.
+    configuration.duties.preparesUpdates = false
     configure(&configuration)
     let membership = Membership(
       (1...voters).map { Member(id: ServerID(UInt64($0)), address: "s\($0)", role: .voter) })

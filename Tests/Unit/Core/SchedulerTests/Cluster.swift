@@ -29,7 +29,7 @@ struct Cluster {
   /// Without reservations, as `work` runs the scheduler.
   var dryRun: DryRun {
     DryRun(
-      ClusterSnapshot(state, now: now, features: .init(usesStandbys: usesStandbys, knowsReplacements: usesStandbys)),
+      ClusterSnapshot(state, now: now, features: .init(usesStandbys: usesStandbys)),
       queue: WaitQueue())
   }
   var waits: WaitReport { WaitReport(dryRun) }
@@ -164,7 +164,7 @@ struct Cluster {
     var waiting = WaitQueue()
     let context = waiting.context(
       for: JobKey(evaluation.namespace, evaluation.jobID),
-      in: ClusterSnapshot(state, now: now, features: .init(usesStandbys: usesStandbys, knowsReplacements: usesStandbys))
+      in: ClusterSnapshot(state, now: now, features: .init(usesStandbys: usesStandbys))
     )
     let result = Scheduler.schedule(evaluation, in: context, random: &random)
     try apply(.planResult(result.plan))

@@ -68,7 +68,6 @@ import Testing
 
     let entry = LogEntry.planResult(try cluster.run(job("web", count: 3)).plan)
     #expect(cluster.running("web").map(\.demand.disk) == (all || isStrict ? [545] : [300, 300, 300]))
-    #expect(entry.withoutOptionalFields(newerThan: 5).format <= 5)
     if all { #expect(entry.format == 6) }
   }
 

@@ -1,10 +1,10 @@
 import Codec
 import Explain
 import Model
-import State
 import Testing
 
 @testable import Scheduler
+@testable import State
 
 /// Who has an instance's disk, who gets it next, and when it is given up.
 @Suite struct DiskTests {
@@ -18,20 +18,17 @@ import Testing
     }
   }
 
-  /// The job was deployed on clients that follow no orders, which are upgraded afterwards.
+  /// The job is stored with an allocation that was placed without an order.
   private func adopted(_ job: Job) throws -> (ServingCluster, holder: StoredAllocation) {
     var earlier = job
     earlier.taskGroups[0].ephemeralDisk?.required = nil
     earlier.taskGroups[0].checkpoint = nil
     var web = try ServingCluster(earlier)
-    let holder = web.live[0]
+    var holder = web.live[0]
+    holder.changeRare { $0.diskOrder = nil }
+    web.cluster.state.reader.allocations.set(holder.id, Shared(holder))
     try web.report(holder) { $0.taskStates["main"]?.startedAt = Timestamp(nanoseconds: 1) }
 
-    for var node in web.cluster.reader.nodes.map(\.value.value) {
-      node.attributes[Node.diskOrdersAttribute] = "true"
-      node.attributes[Node.checkpointAttribute] = "true"
-      try web.cluster.add(node)
-    }
     try web.run(job)
     try web.decideDisks()
     try #require(web.disk?.allocID == holder.id)

@@ -144,7 +144,6 @@ import Testing
     grant.grantsRestart = true
     try web.cluster.apply(.allocationTransitions(grant))
     #expect(LogEntry.allocationTransitions(grant).format == 6)
-    #expect(LogEntry.allocationTransitions(grant).withoutOptionalFields(newerThan: 5).format == 1)
 
     // An event, such as that of a signal, says nothing of the restart.
     try web.report(old[0], healthy: true) { $0.taskStates["main"]?.events = [TaskEvent()] }
@@ -194,7 +193,6 @@ import Testing
       var entry = TemplateOrders()
       TemplateTurns.ofGroups(of: all[0].jobKey, in: web.cluster.reader).first?.decide(into: &entry)
       try web.cluster.apply(.templateOrders(entry))
-      #expect(LogEntry.templateOrders(entry).withoutOptionalFields(newerThan: 5).format <= 5)
       return entry.orders.map(\.verdict)
     }
 
@@ -264,17 +262,6 @@ import Testing
     try web.cluster.apply(.nodeEligibilityUpdate(closure))
     try web.move([old[1].id])
     #expect(web.isLive(old[1]) == !othersServe)
-  }
-
-  @Test func olderServersAreNotToldThatAnAllocationWasFailing() {
-    var payload = AllocationClientUpdates()
-    payload.updates = [AllocationStatusChange()]
-    payload.updates[0].condition = AllocationCondition()
-    payload.updates[0].condition?.templates = TemplateStatus()
-    payload.updates[0].condition?.templates?.wasFailing = true
-
-    let entry = LogEntry.allocationClientUpdates(payload)
-    #expect(entry.format == 5 && entry.withoutOptionalFields(newerThan: 4).format == 4)
   }
 
   @Test func aRestartOfAnOutdatedSystemAllocationAsksTheBudget() throws {

@@ -18,7 +18,6 @@ import Testing
     for rack in racks {
       var node: Node = makeNode(UInt64(cluster.reader.nodes.count + 1))
       node.meta["rack"] = String(rack)
-      node.attributes[Node.standbyAttribute] = "1"
       try cluster.add(node)
     }
   }

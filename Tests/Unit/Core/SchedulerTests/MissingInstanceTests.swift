@@ -173,6 +173,6 @@ import Testing
     payload.updates = [AllocationStatusChange()]
     payload.updates[0].condition = web.live[1].condition
     let entry = LogEntry.allocationClientUpdates(payload)
-    #expect(entry.format == (isVerifying ? 5 : 4) && entry.withoutOptionalFields(newerThan: 4).format == 4)
+    #expect(entry.format == (isVerifying ? 5 : 4))
   }
 }

@@ -310,18 +310,6 @@ import Testing
     #expect(cluster.running("a").count == placed)
   }
 
-  @Test func aDNSBlockIsKeptFromClientsThatWouldIgnoreIt() throws {
-    var cluster = Cluster()
-    try cluster.addNodes(2) { number, node in if number == 1 { node.attributes[NetworkAttribute.dns] = "true" } }
-    try cluster.run(
-      makeJob("a", count: 2) { job in
-        var network = NetworkResource()
-        network.dns = DNSConfig()
-        job.taskGroups[0].networks = [network]
-      })
-    #expect(Set(cluster.running("a").map(\.nodeID)) == [identifier(2)])
-  }
-
   // MARK: Plans
 
   @Test func aPlanIsWhatRunningThenDoes() throws {

@@ -301,7 +301,6 @@ import Testing
     var (updates, reaping) = (DeploymentStatusUpdates(), Reaping())
     (updates.updates, reaping.allocations) = ([change], cluster.allocations("a").filter(\.isTerminal).map(\.id))
     let entry: LogEntry = .deploymentStatusUpdates(updates)
-    #expect(entry.format == 4 && entry.withoutOptionalFields(newerThan: 3).format == 1)
     for entry in [entry, .runRecording(recording), .reaping(reaping)] { try cluster.apply(entry) }
     deployment = try #require(cluster.deployment("a"))
     let shown: [[DeploymentFailure]] = [true, false].map {

@@ -386,7 +386,6 @@ import Testing
     try web.run(job("b"))
     let plan = try web.prepare().plan
     #expect(plan.changes.contains(where: \.beginsOverlap) == overlaps)
-    #expect(LogEntry.planResult(plan).withoutOptionalFields(newerThan: 4).format <= 4)
 
     try web.evaluate()
     #expect(web.releases.sorted() == (overlaps ? ["a", "b"] : ["b"]))

@@ -571,7 +571,7 @@ import Testing
   @Test func theRecordIsStoredOnceAndOnlyInFormat6() throws {
     var web = try ServingCluster(ServingCluster.job("a"))
     let first = LogEntry.planResult(try web.run(ServingCluster.job("b")).plan)
-    #expect(first.format == 6 && first.withoutOptionalFields(newerThan: 5).format <= 5)
+    #expect(first.format == 6)
     #expect(web.stored?.rollouts["web"]?.proven == 0)
     #expect(try web.prepare().plan.rollouts.isEmpty)
   }

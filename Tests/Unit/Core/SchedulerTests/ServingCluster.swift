@@ -6,7 +6,7 @@ import State
 
 /// A cluster with one job, "web", whose nodes prepare standbys and report their tasks and checks as real ones do.
 struct ServingCluster {
-  static let features = ClusterFeatures(usesStandbys: true, knowsReplacements: true)
+  static let features = ClusterFeatures(usesStandbys: true)
 
   var cluster = Cluster()
 
@@ -29,10 +29,7 @@ struct ServingCluster {
   }
 
   mutating func addNode(_ number: UInt64) throws {
-    var node = makeNode(number)
-    node.attributes[Node.standbyAttribute] = "1"
-    node.attributes[Node.resizeAttribute] = "1"
-    try cluster.add(node)
+    try cluster.add(makeNode(number))
   }
 
   // MARK: The leader

@@ -18,8 +18,8 @@ import Testing
     }
   }
 
-  private mutating func begin(_ job: Job, nodes: Int = 1, areOld: Bool = false) throws {
-    try cluster.addNodes(nodes) { if !areOld { $1.attributes[Node.standbyAttribute] = "1" } }
+  private mutating func begin(_ job: Job, nodes: Int = 1) throws {
+    try cluster.addNodes(nodes)
     try run(job)
     try cluster.settle("web", healthy: true)
     try evaluate()
@@ -39,7 +39,7 @@ import Testing
     var waiting = WaitQueue()
     let context = waiting.context(
       for: JobKey(evaluation.namespace, evaluation.jobID),
-      in: ClusterSnapshot(state, now: now, features: .init(usesStandbys: true, knowsReplacements: true)))
+      in: ClusterSnapshot(state, now: now, features: .init(usesStandbys: true)))
     let result = Scheduler.schedule(evaluation, in: context, random: &cluster.random)
     try cluster.apply(.planResult(result.plan))
     return result
@@ -78,7 +78,6 @@ import Testing
     // The second instance has been waiting for a datacenter. The move prefers the new one, whose node it fills.
     var node: Node = makeNode(2, cpu: 500, memory: 256)
     node.datacenter = "dc2"
-    node.attributes[Node.standbyAttribute] = "1"
     try cluster.add(node)
     try evaluate()
     #expect(standbys.map(\.nodeID) == [node.id])
@@ -123,13 +122,6 @@ import Testing
     try evaluate()
     #expect(versions == [afterFailure ? 0 : 1])
     #expect(cluster.running("web").map { [$0.previousAllocation, $0.nodeID] } == [[old.id, old.nodeID]])
-  }
-
-  @Test mutating func anOlderClientIsUpdatedAtOnce() throws {
-    try begin(Self.job("a"), areOld: true)
-    let plan = try run(Self.job("b")).plan
-    #expect(standbys.isEmpty && versions == [1])
-    #expect(LogEntry.planResult(plan).withoutOptionalFields(newerThan: 4).format == 1)
   }
 
   @Test mutating func aLowerCountWaitsForTheNewVersionButScalingDoesNot() throws {

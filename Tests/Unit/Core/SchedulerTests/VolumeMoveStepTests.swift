@@ -94,8 +94,9 @@ import Testing
   @Test(arguments: [false, true]) func aMoveOfAnEarlierReleaseGoesOnIfItsTargetStillFits(fits: Bool) throws {
     try site.run("db", with: ["data"])
     let move = try site.begin(data)
-    let entry = LogEntry.hostVolumeChange(HostVolumeChange(move.volumes[0], entering: .waiting))
-    try site.cluster.apply(entry.withoutOptionalFields(newerThan: 5))
+    var change = HostVolumeChange(move.volumes[0], entering: .waiting)
+    change.volume?.move?.sizeMB = 0
+    try site.cluster.apply(.hostVolumeChange(change))
     if !fits { try site.change(node: move.target) { $0.nodeResources?.memory.memoryMB = 100 } }
     #expect(try site.step(move) == .confirmTarget)
 
@@ -106,17 +107,6 @@ import Testing
     try site.enter(.waiting, move)
     try site.prepare("db")
     #expect(try site.step(move) == (fits ? .enter(.switching) : .confirmTarget))
-  }
-
-  @Test func aJobThatMovesToAnOlderClientWaitsWithoutAStandby() throws {
-    for node in site.nodes { try site.change(node: node) { $0.attributes[HostVolumeMove.standbyAttribute] = nil } }
-    let move = try copied()
-    #expect(try site.step(move) == .enter(.switching))
-
-    try site.enter(.switching, move)
-    let result = try site.cluster.evaluate("db", .allocStop)
-    #expect(Array(result.waitCodes.values) == [.volume])
-    #expect(result.warnings(in: site.reader, namesJobs: true).joined().contains("\"data\" is being moved"))
   }
 
   @Test func replicasPrepareTogetherAndSwitchOneAtATime() throws {

@@ -18,9 +18,6 @@ final class VolumeSite {
     cluster.usesStandbys = true
     nodes = try cluster.addNodes(count) { _, node in
       node.attributes[HostVolumeRPC.attribute(ofPlugin: "mkdir")] = "1"
-      node.attributes[HostVolumeMove.nodeAttribute] = "true"
-      node.attributes[HostVolumeMove.standbyAttribute] = "true"
-      node.attributes[Node.standbyAttribute] = "1"
       node.nodeResources?.memory.memoryMB = 4000
       node.nodeResources?.disk.diskMB = 4000
       node.reservedResources = nil
@@ -149,7 +146,6 @@ final class VolumeSite {
     for volume in move.volumes.prefix(entries) {
       let state = reader
       let change = move.change(of: volume, entering: phase, state, random: &cluster.random)
-      #expect(LogEntry.hostVolumeChange(change).withoutOptionalFields(newerThan: 5).format == 5)
 
       try cluster.apply(.hostVolumeChange(change))
       for evaluation in change.evaluations { try cluster.evaluate(evaluation.jobID, evaluation.triggeredBy) }

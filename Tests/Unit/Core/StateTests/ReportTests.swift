@@ -54,8 +54,8 @@ import Testing
     try cluster.apply(report(4, "down"))
     #expect(stored?.clientDescription == "down")
 
-    try cluster.apply(report(0, "of an old client"))
-    #expect(stored?.clientDescription == "of an old client" && stored?.reportSequence == 4)
+    try cluster.apply(report(0, "without a number"))
+    #expect(stored?.clientDescription == "without a number" && stored?.reportSequence == 4)
   }
 
   @Test mutating func nothingUndoesASuccess() throws {
@@ -69,12 +69,14 @@ import Testing
     #expect(stored?.hasSucceeded == true)
   }
 
-  @Test(arguments: [4, 5] as [UInt8]) mutating func aStopHasItsCauseWithOrWithoutCodes(format: UInt8) throws {
-    for entry in [stop(.drainDeadline), report(1, "All tasks have completed", .complete, .stopped)] {
-      try cluster.apply(entry.withoutOptionalFields(newerThan: format))
-    }
+  @Test(arguments: [false, true]) mutating func aStopHasItsCauseWithOrWithoutCodes(hasCodes: Bool) throws {
+    guard case .planResult(var plan) = stop(.drainDeadline) else { throw StateError.malformed("no plan") }
+    if !hasCodes { plan.changes[0].stopReason = nil }
+
+    try cluster.apply(.planResult(plan))
+    try cluster.apply(report(0, "All tasks have completed", .complete, hasCodes ? .stopped : nil))
     #expect(stored?.endCause == .drained)
-    #expect(cluster.state.reader.logFormat == format, "servers that read format 4 keep the condition")
+    #expect(cluster.state.reader.logFormat == (hasCodes ? 5 : 4), "converting a record does not raise the format")
   }
 
   @Test(arguments: [
@@ -88,13 +90,37 @@ import Testing
     #expect(stored?.endCause == cause)
   }
 
-  @Test func aDeploymentIsReadByItsSentenceOnlyWithoutACode() {
-    var deployment: Deployment = .init()
+  @Test mutating func theSentencesOfASnapshotAreConverted() throws {
+    var allocation = try #require(stored)
+    allocation.clientStatus = .complete
+    allocation.clientDescription = "allocation exceeded max_run_duration"
+    allocation.desiredStatus = .stop
+    allocation.desiredDescription = "count of the group was reduced"
+    cluster.state.reader.allocations.set(allocation.id, Shared(allocation))
+
+    var deployment = Deployment()
+    deployment.id = identifier(7)
     deployment.status = .failed
     deployment.statusDescription = "Failed due to progress deadline - rolling back to job version 12"
-    #expect(deployment.endCause == .timedOut && deployment.rollbackTarget == 12)
+    cluster.state.reader.deployments.set(deployment.id, Shared(deployment))
 
+    var encoder = StateEncoder(cluster.state.reader)
+    var decoder = StateDecoder()
+    while let piece = encoder.next() { try decoder.add(piece) }
+    cluster.state = try decoder.finish()
+
+    let converted = cluster.state.reader.deployment(deployment.id)?.value
+    #expect(stored?.endCause == .timedOut && stored?.stopReason == .countReduced)
+    #expect(converted?.endCause == .timedOut && converted?.rollbackTarget == 12)
+  }
+
+  @Test func aDeploymentWithACodeIsNotConverted() {
+    var deployment = Deployment()
+    deployment.status = .failed
+    deployment.statusDescription = "Failed due to progress deadline - rolling back to job version 12"
     deployment.failureCause = .preparationFailed
+
+    deployment.convertSentences()
     #expect(deployment.hasFailedToPrepare && !deployment.wasRolledBack)
   }
 }

@@ -45,22 +45,20 @@ import Testing
 }
 
 @Suite struct EntryFormatTests {
-  /// Releases that read format 2 know the kinds up to 28 and stop at any other.
-  @Test func kindsThatOlderReleasesLackNeedANewerFormat() throws {
+  @Test func anEntryKeepsItsKind() throws {
     var kinds: [UInt8] = []
     for kind in UInt8.min...UInt8.max {
       guard let entry = try? LogEntry.decode(kind: kind, bytes: [UInt8](repeating: 0, count: 8)).entry else { continue }
       kinds.append(entry.kind)
       #expect(entry.kind == kind && entry.format <= LogEntry.newestFormat)
-      #expect(kind <= 28 ? entry.format == 1 : entry.format > 2, "kind \(kind)")
     }
     #expect(kinds.starts(with: 0...28))
   }
 
   @Test func aSnapshotKeepsItsFormatAndARestoreNeedsIt() throws {
     var saved = State()
-    saved.reader.logFormat = 2
-    #expect(try roundTrip(saved, pieces: 1_000).reader.logFormat == 2)
+    saved.reader.logFormat = 6
+    #expect(try roundTrip(saved, pieces: 1_000).reader.logFormat == 6)
     var encoder = StateEncoder(saved.reader)
     var piece = RestorePiece()
     let bytes = encoder.next()
@@ -69,9 +67,9 @@ import Testing
     end.pieces = 1
     var state = State()
     _ = try state.apply(.restorePiece(piece), index: 2, time: .zeroValue).get()
-    #expect(state.reader.logFormat == 1 && state.reader.logFormat(neededBy: .restoreEnd(end)) == 2)
+    #expect(state.reader.logFormat < 6 && state.reader.logFormat(neededBy: .restoreEnd(end)) == 6)
     _ = try state.apply(.restoreEnd(end), index: 3, time: .zeroValue).get()
-    #expect(state.reader.logFormat == 2)
+    #expect(state.reader.logFormat == 6)
   }
 
   @Test func aSnapshotOfANewerFormatIsRefused() throws {

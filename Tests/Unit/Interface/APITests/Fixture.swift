@@ -5,6 +5,7 @@ import JWT
 import Linux
 import Log
 import Model
+import Replica
 import Server
 import State
 import TestKit
@@ -46,6 +47,8 @@ final class TestAPI: Sendable {
     configuration.logPath = path + "/raft.db"
     configuration.snapshotsPath = path + "/snapshots"
     configuration.variableCipher = VariableCipher(seal: { text, _ in text }, open: { text, _ in text })
+    // The played nodes prepare no standbys.
+    configuration.duties.preparesUpdates = false
     configure(&configuration)
     server = try await Server.open(
       configuration, logger: .silent, clock: { Timestamp(nanoseconds: Clock.realtimeNanoseconds) })

@@ -25,16 +25,6 @@ import Testing
     }
   }
 
-  @Test func whatServersOfRelease02CannotStoreIsOptional() {
-    var (pools, renewal) = (NodePoolUpsert(), VariableChange())
-    pools.pools = [NodePool()]
-    pools.pools[0].nodeIdentityTTL = .hours(1)
-    (renewal.operation, renewal.keepsModifyIndex) = (.renew, true)
-    for entry in [LogEntry.nodePoolUpsert(pools), .variableChange(renewal)] {
-      #expect(entry.format == 4 && entry.withoutOptionalFields(newerThan: 3).format == 1)
-    }
-  }
-
   @Test func aRenewalDoesNotChangeTheVariable() async throws {
     try await SecuredAPI.with { api in
       let held = try await api.manage(.put, "/v1/var/l?lock-acquire", #"{"Items": {"a": "old"}}"#)

@@ -34,7 +34,7 @@ import Testing
       let plan = try await api.manage(.put, "/v1/job/j/plan?namespace=dev", job("j")).text
       #expect(plan.contains("attr.serai.isolation.strict"), "\(plan)")
       try await api.manage(.put, "/v1/namespace/dev", #"{"Isolation": "", "NetworkPolicy": null}"#)
-      #expect(api.state.namespace("dev")?.value.hasLimits == false)
+      #expect(api.state.namespace("dev")?.value.neededAttributes == [])
     }
   }
 

@@ -86,16 +86,12 @@ import Testing
     #expect(changes.isEmpty)
   }
 
-  /// The lists of older servers have no `SeraiVersion`.
-  @Test(arguments: [#""SeraiVersion": "0.2.0""#, #""Drain": false"#])
-  func nodesShowTheirOwnVersion(member: String) async throws {
-    let attributes = #"{"nomad.version": "1.11.3", "serai.version": "0.2.0"}"#
+  /// Nomad's lists have no `SeraiVersion`.
+  @Test(arguments: [(#""SeraiVersion": "0.6.0""#, "0.6.0"), (#""Drain": false"#, "1.11.3")])
+  func nodesShowTheirOwnVersion(member: String, version: String) async throws {
     let (outcome, _) = try await FakeAgent.run(
       ["node", "status", "-verbose"],
-      [
-        "GET /v1/nodes": [.init(#"[{"ID": "\#(Canned.node)", "Version": "1.11.3", \#(member)}]"#)],
-        "GET /v1/node/\(Canned.node)": [.init(#"{"ID": "\#(Canned.node)", "Attributes": \#(attributes)}"#)],
-      ])
-    #expect(outcome.output.contains("  0.2.0  ") && !outcome.output.contains("1.11.3"), "\(outcome)")
+      ["GET /v1/nodes": [.init(#"[{"ID": "\#(Canned.node)", "Version": "1.11.3", \#(member)}]"#)]])
+    #expect(outcome.output.contains("  \(version)  "), "\(outcome)")
   }
 }

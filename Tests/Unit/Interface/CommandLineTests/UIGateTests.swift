@@ -28,7 +28,6 @@ import Testing
 
   @Test mutating func theAPINeedsTheKeyAndNoOtherSecretWillDo() throws {
     #expect(try judge("/v1/jobs", [UIGate.keyHeader: "\(printed.key)"], .post) == "api")
-    #expect(try judge("/v1/jobs", ["X-Nomad-Token": "\(printed.key)"]) == "api")
     #expect(try judge("/v1/exec?proxy_key=\(launched.key)") == "api")
     for wrong in ["", "x", "\(Identifier.none)", "\(printed.cookie)", "\(printed.link)"] {
       #expect(try judge("/v1/jobs?pass=\(wrong)", [UIGate.keyHeader: wrong, "Cookie": "c=\(wrong)"]) == "refuse")

@@ -146,8 +146,7 @@ extension RPCStream {
   }
 
   /// A real client's copies after each of many random changes, beside what the API would answer.
-  /// - Parameter isOld: the server has only the methods of release 0.2.
-  @Test(arguments: [false, true]) func copiesFollowTheState(isOld: Bool) async throws {
+  @Test func copiesFollowTheState() async throws {
     let server = try await TestServer {
       $0.variableCipher = VariableCipher(seal: { plain, _ in plain }, open: { sealed, _ in sealed })
     }
@@ -157,7 +156,6 @@ extension RPCStream {
       configuration: RPCConfiguration(ourselves: RPCPeer(role: .server, region: "global", name: "door")),
       handler: { try await server.server.handle($0) ?? [] },
       streamHandler: { request, stream in
-        if isOld, request.method == ClientRPC.followCatalog { throw RPCError(.unimplemented, request.method) }
         _ = try await server.server.handle(request, stream)
       })
     let own = try await FakeNode(server, "follower")
@@ -170,12 +168,10 @@ extension RPCStream {
     await link.start()
     let feed = CatalogFeed(servers: link, log: .silent)
     var random = RandomBits(seed: 1)
-    for step in 0..<(isOld ? 12 : 200) {
-      // The old methods do not tell of instances whose node has changed.
-      try await change(server, nodes, keepsNodes: isOld, &random)
+    for step in 0..<200 {
+      try await change(server, nodes, &random)
       if step % 50 == 9 { try await link.connection(timeout: .seconds(60)).close() }
-      for (topic, facts) in Self.expected(server.reader, nodes[0].id)
-      where !isOld || ![.registrations, .registry].contains(topic.kind) {
+      for (topic, facts) in Self.expected(server.reader, nodes[0].id) {
         func found() -> Set<String>? { feed.lookUp([topic]).reading.map { Self.facts($0.topics[0], topic.kind) } }
         try await until("\(topic) has \(facts) at step \(step)", orSay: { "\(found() ?? [])" }) { found() == facts }
       }
@@ -187,13 +183,13 @@ extension RPCStream {
     try await server.remove()
   }
 
-  private func change(_ server: TestServer, _ nodes: [FakeNode], keepsNodes: Bool, _ random: inout RandomBits)
+  private func change(_ server: TestServer, _ nodes: [FakeNode], _ random: inout RandomBits)
     async throws
   {
     func any<Value>(_ values: Value...) -> Value { values[Int.random(in: values.indices, using: &random)] }
     let node = nodes[any(0, 1)]
     switch any(0, 1, 2, 2, 2) {
-    case 0 where !keepsNodes:
+    case 0:
       try await node.register {
         ($0.name, $0.datacenter, $0.meta["rack"]) = (any("One", "two"), any("dc1", "dc2"), any("1", "2"))
       }

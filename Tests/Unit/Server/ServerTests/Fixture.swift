@@ -49,6 +49,8 @@ final class TestServer: Sendable {
     configuration.snapshotsPath = directory + "/snapshots"
     // Time passes in leaps here, and nobody has stood still.
     configuration.duties.standstill = .hours(10_000)
+    // The played nodes prepare no standbys.
+    configuration.duties.preparesUpdates = false
     configure(&configuration)
     let opened = try await Server.open(
       configuration, logger: .silent, clock: { clock.now }, monotonic: { clock.monotonic })

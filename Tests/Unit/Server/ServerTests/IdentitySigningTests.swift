@@ -78,22 +78,6 @@ import Transport
     try await server.remove()
   }
 
-  @Test func aClientOfAnEarlierReleaseReadsWhatItsTasksMay() async throws {
-    let server = try await server(acl: true)
-    let node = try await FakeNode(server, "one")
-    try await server.run(try job(""))
-    for (path, isReadable) in [("nomad/jobs/web/g/t", true), ("nomad/jobs/other", false)] {
-      var (variable, request) = (Variable(), NodeVariablesRequest())
-      variable.items = ["key": "value"]
-      _ = try await server.server.variables.setVariable(variable, VariableKey("default", path), expecting: nil)
-      (request.nodeID, request.secretID, request.namespace, request.path) = (node.id, node.secret, "default", path)
-      #expect(
-        try await (node.call(ClientRPC.variables, request, NodeVariablesResponse.self).variable != nil) == isReadable)
-    }
-    await node.close()
-    try await server.remove()
-  }
-
   @Test func mistakesAreRefusedByName() async throws {
     let server = try await server()
     let cases = [

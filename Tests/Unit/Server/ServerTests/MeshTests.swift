@@ -143,7 +143,6 @@ private let exposed =
     let server = try await server()
     let other = try await FakeNode(server, "other")
     let node = try await FakeNode(server, "one") {
-      for name in [MeshTask.attribute, ServiceAttribute.consulServices] { $0.attributes[name] = "true" }
       $0.attributes["driver.connect"] = "1"
       $0.drivers["connect"] = $0.drivers["exec"]
     }
@@ -175,18 +174,15 @@ private let exposed =
     try await server.remove()
   }
 
-  @Test(arguments: [false, true]) func aWatchingNodeHearsOfAnIntention(acl: Bool) async throws {
+  @Test(arguments: [false, true]) func aNodeJoinsAndBadIntentionsAreRefused(acl: Bool) async throws {
     let server = try await server(acl: acl)
     let node = try await FakeNode(server, "one")
     var request = NodeMeshRequest()
     (request.nodeID, request.secretID, request.wait) = (node.id, node.secret, .minutes(5))
     let first = try await node.call(ClientRPC.joinMesh, request, MeshTrust.self)
-    #expect(first.roots.roots.count == 1 && first.intentions == [] && first.allowsByDefault == !acl)
-    request.version = first.version
-    async let news = { [request] in try await node.call(ClientRPC.watchMesh, request, MeshTrust.self) }()
+    #expect(first.roots.roots.count == 1 && first.allowsByDefault == !acl)
     let intention = Intention(from: "web", to: "*", allows: false)
     _ = try await server.server.mesh.write(intention, replaces: false)
-    #expect(try await news.intentions == [intention])
     for (wrong, kind) in [
       (intention, ServerError.Kind.conflict), (Intention(from: "a/b", to: "c", allows: true), .invalid),
     ] {

@@ -84,8 +84,7 @@ import Transport
     let endpoint: RPCEndpoint
     let address: String
 
-    /// - Parameter isNew: versions before `ServerRPC.twoWay` did not look at how a stream was opened.
-    init(_ number: UInt64, isNew: Bool) throws {
+    init(_ number: UInt64) throws {
       let name = "s\(number).global"
       id = ServerID(number)
       let links = PeerLinks(name: name, region: "global", logger: .silent)
@@ -95,9 +94,7 @@ import Transport
       endpoint = try RPCEndpoint(
         configuration: RPCConfiguration(ourselves: RPCPeer(role: .server, region: "global", name: name)),
         handler: { request in throw RPCError(.unimplemented, request.method) },
-        streamHandler: { request, stream in
-          try await links.takeMessages(stream, isTwoWay: isNew && request.body == ServerRPC.twoWay)
-        })
+        streamHandler: { _, stream in try await links.takeMessages(stream) })
       links.attach(endpoint, inbox: inbox)
       address = "127.0.0.1:\(try endpoint.listen(address: "127.0.0.1", port: 0))"
     }
@@ -129,7 +126,7 @@ import Transport
     let leader = try RPCEndpoint(
       configuration: RPCConfiguration(ourselves: RPCPeer(role: .server, region: "global", name: "s2.global")),
       handler: { $0.body }, onConnection: { _ in accepted.withLock { $0 += 1 } })
-    let follower = try Side(1, isNew: true)
+    let follower = try Side(1)
     follower.links.setMembers([ServerID(2): "127.0.0.1:\(try leader.listen(address: "127.0.0.1", port: 0))"])
 
     for round in 1...2 {
@@ -149,9 +146,9 @@ import Transport
   }
 
   @Test(arguments: [true, false]) func aServerIsReachedAfterAnotherHasTakenItsAddress(gossipTells: Bool) async throws {
-    let sender = try Side(1, isNew: true)
-    let moved = try Side(2, isNew: true)
-    let other = try Side(3, isNew: true)
+    let sender = try Side(1)
+    let moved = try Side(2)
+    let other = try Side(3)
     sender.links.setMembers([moved.id: other.address])
     #expect(try await sender.reaches(moved, at: other))
     let misdirected = try await sender.links.connection(to: moved.id, timeout: .seconds(30))
@@ -171,16 +168,14 @@ import Transport
     for side in [sender, moved, other] { await side.close() }
   }
 
-  @Test(arguments: [true, false]) func messagesGoBackOnTheWayThatTheyCome(isNew: Bool) async throws {
-    let (low, high) = (try Side(1, isNew: isNew), try Side(2, isNew: isNew))
+  @Test func messagesGoBackOnTheWayThatTheyCome() async throws {
+    let (low, high) = (try Side(1), try Side(2))
     low.links.setMembers([high.id: high.address])
     #expect(try await low.reaches(high))
-    // Only an old one has to know where the other is.
-    if !isNew { high.links.setMembers([low.id: low.address]) }
     #expect(try await high.reaches(low))
     await low.close()
     // That way is gone, and another one is made.
-    let next = try Side(1, isNew: isNew)
+    let next = try Side(1)
     high.links.setMembers([next.id: next.address])
     #expect(try await high.reaches(next))
     await next.close()

@@ -84,12 +84,12 @@ import Testing
   }
 
   /// `job scale -check-index`; 0 asks for no check. As on Nomad, the index counts without `EnforceIndex`.
-  @Test(arguments: [true, false]) func anIndexThatIsNotTheJobsAnyMoreIsRefused(_ enforce: Bool) async throws {
+  @Test func anIndexThatIsNotTheJobsAnyMoreIsRefused() async throws {
     let server = try await TestServer()
     try await server.run(scalable())
     let index = try #require(server.reader.job(key)?.spec.value.jobModifyIndex)
     func scaled(_ count: Int64, at index: UInt64) async throws {
-      _ = try await scale(server, count) { ($0.enforceIndex, $0.jobModifyIndex) = (enforce, index) }
+      _ = try await scale(server, count) { $0.jobModifyIndex = index }
     }
     try await scaled(3, at: index)
     let late = await #expect(throws: ServerError.self) { try await scaled(4, at: index) }

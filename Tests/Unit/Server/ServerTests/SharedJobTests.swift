@@ -7,7 +7,7 @@ import Testing
 
 /// How jobs travel to clients.
 @Suite(.timeLimit(.minutes(10))) struct SharedJobTests {
-  @Test func aJobIsSentOnceAndOlderClientsGetTheirOwnGroup() async throws {
+  @Test func aJobIsSentOnce() async throws {
     let server = try await TestServer()
     let node = try await FakeNode(server, "one")
     try await server.run(
@@ -21,15 +21,11 @@ import Testing
     let allocations = server.reader.allocations(onNode: node.id)
     try #require(allocations.count == 20)
 
-    var (sender, receiver) = (SharedJobSender(isAccepted: true), SharedJobReceiver())
+    var (sender, receiver) = (SharedJobSender(), SharedJobReceiver())
     for expectedJobs in [1, 0] {
       let sent = try Binary.decode(NodeAllocationsMessage.self, from: Binary.encode(sender.message(for: allocations)))
       #expect(sent.jobs.count == expectedJobs && sent.allocations.allSatisfy { $0.job == nil })
       #expect(try receiver.resolve(sent).allocations.map { $0.job?.taskGroups.count } == allocations.map { _ in 20 })
-    }
-    var older = SharedJobSender(isAccepted: false)
-    for allocation in older.message(for: allocations).allocations {
-      #expect(allocation.job?.taskGroups.map(\.name) == [allocation.taskGroup])
     }
     await node.close()
     try await server.remove()
@@ -43,7 +39,7 @@ import Testing
     }
     for number in 0..<SharedJobSender.retainedJobs + 2 { try await server.run(makeJob("job-\(number)", cpu: 1)) }
     let allocations = server.reader.allocations(onNode: node.id)
-    var (sender, receiver) = (SharedJobSender(isAccepted: true), SharedJobReceiver())
+    var (sender, receiver) = (SharedJobSender(), SharedJobReceiver())
     let first = sender.message(for: allocations)
     let second = sender.message(for: allocations)
     #expect(first.releasedJobs.count == 2 && second.jobs.count == 2)

@@ -84,8 +84,6 @@ public struct ScalingRequest: Record {
   public var meta = JSONObject()
   /// Enterprise's override of policies; accepted and without effect.
   public var policyOverride = false
-  /// Servers before 0.3 check `jobModifyIndex` only when this is set.
-  public var enforceIndex = false
   /// Scale only a job that is still at this index; 0 asks for no check.
   public var jobModifyIndex: UInt64 = 0
 
@@ -100,7 +98,6 @@ public struct ScalingRequest: Record {
     v.field(4, "Error", &error)
     v.field(5, "Meta", &meta)
     v.field(6, "PolicyOverride", &policyOverride)
-    v.field(7, "EnforceIndex", &enforceIndex)
     v.field(8, "JobModifyIndex", &jobModifyIndex)
   }
 }

@@ -144,7 +144,7 @@ private struct TaskCopy: Sendable {
     try unpacked.get()
   }
 
-  /// The task's own programs are preferred: they work with every driver, and on nodes of earlier releases.
+  /// The task's own programs are preferred: they work with every driver.
   private func tools(needing programs: [String]) throws -> CopyTools {
     let null: OpenFile = .init(try FileDescriptor.open("/dev/null", [.writeOnly]))
     var silent: RemoteSession = session

@@ -54,7 +54,7 @@ struct AppliedJobs {
   static let path: String = "serai/applied"
   private static let jobPrefix: String = "job:"
   private static let regionalJobPrefix: String = "job@"
-  /// These items have the name behind each owner's hash. Release 0.4 wrote none.
+  /// These items have the name behind each owner's hash. An owner may have none.
   private static let namePrefix: String = "folder:"
   /// A variable cannot be empty, and people who list variables should learn what this one is.
   private static let explanation: String = "The folder that has applied each job, for serai apply -prune."

@@ -2,7 +2,7 @@ internal import Codec
 internal import Model
 
 extension APIClient {
-  /// Empty if the servers do not say: Nomad and older releases do not, and the token may not be allowed to read the job.
+  /// Empty if the servers do not say: Nomad does not, and the token may not be allowed to read the job.
   func disks(ofJob id: String, namespace: String?) -> [InstanceDisk] {
     (try? get("/v1/job/\(id.pathEncoded)/disks", namespace: namespace)) ?? []
   }

@@ -2,7 +2,7 @@ internal import Codec
 internal import Model
 
 // What `job status` shows of the servers' judgement. It follows Nomad's lines and columns, so that scripts find those where they
-// were. Nomad and older servers have no judgement, and a token that only lists jobs gets none: it is left out then.
+// were. Nomad has no judgement, and a token that only lists jobs gets none: it is left out then.
 
 /// The health of the listed jobs, as further columns of a table.
 struct HealthColumns {

@@ -38,7 +38,7 @@ extension APIClient {
 
 /// For `job status`: the disks that nodes have set aside, and the command that chooses one.
 func printRescuedDisks(of job: Job, _ invocation: Invocation) {
-  // Nomad and older releases do not have the route.
+  // Nomad does not have the route.
   let copies = (try? invocation.client.rescuedDisks(ofJob: job.id, namespace: job.namespace)) ?? []
   if copies.isEmpty { return }
 

@@ -233,7 +233,7 @@ private struct RestartRun {
       do {
         answer = try invocation.client.put(path, body: request, namespace: remaining[0].namespace)
       } catch let error as APIError where (400..<500).contains(error.status.rawValue) {
-        // Servers before 0.4 take the path for the id of a job.
+        // Nomad takes the path for the id of a job.
         return unchecked
       }
 

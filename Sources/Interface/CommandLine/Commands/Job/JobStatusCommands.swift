@@ -179,7 +179,7 @@ private func printPlacementFailures(_ evaluations: [Evaluation], _ terminal: Ter
   let before = evaluations.first { $0.id == blocked.previousEval }
   var failures = blocked.failedTGAllocs.isEmpty ? before?.failedTGAllocs ?? [:] : blocked.failedTGAllocs
 
-  // An evaluation tells how it was. Servers of earlier releases send nothing newer.
+  // An evaluation tells how it was. Nomad sends nothing newer.
   for group in why()?.groups ?? [] where !group.waitReason.isZero { failures[group.name] = group.metrics }
   guard !failures.isEmpty else { return }
   terminal.print("\n" + terminal.bold("Placement Failure"))
@@ -249,7 +249,7 @@ func allocationTable(_ allocations: [AllocationListStub], _ invocation: Invocati
   }
   let places = verbose ? ["Eval ID", "Node ID", "Node Name"] : ["Node ID"]
   let marks: [Printed] = sorted.filter {
-    $0.clientStatus == .running && LegacyText.reportsExcessDisk($0.clientDescription)
+    $0.clientStatus == .running && StatusText.reportsExcessDisk($0.clientDescription)
   }
   .map { "\nAllocation \(invocation.shown($0.id)) exceeds its ephemeral_disk" }
   return Table.columns(

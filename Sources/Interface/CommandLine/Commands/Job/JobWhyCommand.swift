@@ -26,8 +26,7 @@ let jobWhy = Command(
         + ": \(group.placed) of \(group.desired) placed, \(counted(group.nodes, "node"))"
         + (group.waitReason.isZero ? "" : " (\(group.waitReason.rawValue))"))
     for text in group.reasons { terminal.print("  * " + text) }
-    // A server of an older release sends no sentences.
-    guard invocation.has("verbose") || group.reasons.isEmpty else { continue }
+    guard invocation.has("verbose") else { continue }
     for relaxation in group.relaxations where !relaxation.requirements.isEmpty {
       let texts: String = relaxation.requirements.map(\.text).joined(separator: "; ")
       terminal.print("  Not met on \(counted(relaxation.opensNodes, "node")): \(texts)")

@@ -40,10 +40,10 @@ struct LogFilter: Sendable {
   }
 }
 
-/// The node has answered a search with the log's bytes.
+/// The node has answered a search with the log's bytes, as Nomad does.
 struct LogSearchUnsupported: Error, CustomStringConvertible {
   var description: String {
-    "the node's release does not have -since, -until, -grep and -timestamps: upgrade it, or leave them out"
+    "the node does not have -since, -until, -grep and -timestamps: leave them out"
   }
 }
 
@@ -65,7 +65,7 @@ extension APIClient {
       var isSupported: Bool = false
       try stream(path, query.merging(base) { $1 }, namespace: log.namespace) { chunk in
         for text in splitter.add(chunk) {
-          // The frames of an old node have an `Offset` in the place of `End`.
+          // Nomad's frames have an `Offset` in the place of `End`.
           isSupported = isSupported || (try? JSON.decode(JSONValue.self, from: text))?["End"] != nil
           if isSupported, let frame = try? JSON.decode(LogLines.self, from: text) { each(frame) }
         }
@@ -73,7 +73,7 @@ extension APIClient {
       if !isSupported { throw LogSearchUnsupported() }
     }
 
-    // An old node would follow for ever, without a frame to show. So it is first asked for what lies beyond the log's end.
+    // Nomad would follow for ever, without a frame to show. So it is first asked for what lies beyond the log's end.
     if query["follow"] == "true" { try read(["file": "\(Int32.max)", "offset": "\(Int64(1) << 60)"]) { _ in } }
     try read(query, each: each)
   }

@@ -63,7 +63,7 @@ struct LogMerge {
       do {
         try sources[index].log.search(query) { frames.append($0) }
       } catch is LogSearchUnsupported where !sources[index].log.isFiltered {
-        // An old node has no times, so its log comes first and whole.
+        // Nomad has no times, so its log comes first and whole.
         try sources[index].log.print(follow: false)
         return isFollowed ? () : sources[index].log.finish()
       }

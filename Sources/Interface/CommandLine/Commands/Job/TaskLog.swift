@@ -86,7 +86,7 @@ struct TaskLog: Sendable {
     if let place { (query["file"], query["offset"]) = ("\(place.file)", "\(place.offset)") }
     try Self.read(name, query, invocation.client) { file, frame in
       let end: (file: Int64, offset: Int64) = (file, frame.offset &+ Int64(frame.data.bytes.count))
-      // A node of an earlier release ignores `file`, and may send again what has been printed.
+      // Nomad ignores `file`, and may send again what has been printed.
       if let place, end <= place { return }
       if !frame.fileEvent.isEmpty { reportGap() }
       let new: Int64 = place.map { $0.file == file ? end.offset &- $0.offset : .max } ?? .max

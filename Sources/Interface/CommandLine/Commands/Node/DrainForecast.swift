@@ -16,7 +16,7 @@ struct DrainForecast {
     if spec.deadline == .zero { query["no_deadline"] = "true" }
   }
 
-  /// Before a drain, which nothing here may hold up: servers before 0.3.0 have no preview, and one may fail.
+  /// Before a drain, which nothing here may hold up: Nomad has no preview, and one may fail.
   func warn() {
     var client: APIClient = invocation.client
     client.timeout = .seconds(15)
@@ -35,7 +35,7 @@ struct DrainForecast {
   /// - Returns: the exit status.
   func printAlone() throws -> Int32 {
     guard let preview: DrainPreview = try invocation.client.optional(path, query) else {
-      throw CommandFailure("The servers cannot preview a drain: that needs version 0.3.0")
+      throw CommandFailure("The servers cannot preview a drain: leave out -dry-run")
     }
     printWarnings(of: preview, invocation.client)
     let text: Printed? = text(of: preview)

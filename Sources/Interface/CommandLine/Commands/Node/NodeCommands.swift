@@ -50,7 +50,9 @@ func nodeTable(_ nodes: [NodeListStub], _ invocation: Invocation) throws -> Prin
   let rows = try nodes.map { node -> [String] in
     var row = [invocation.shown(node.id), node.nodePool, node.datacenter, node.name, node.nodeClass]
     if invocation.has("os") { row.append(node.attributes["os.name"] ?? "") }
-    if invocation.has("verbose") { row += [node.address, try seraiVersion(of: node, invocation)] }
+    if invocation.has("verbose") {
+      row += [node.address, node.seraiVersion.isEmpty ? node.version : node.seraiVersion]
+    }
     row += ["\(node.drain)", node.schedulingEligibility.rawValue, node.status.rawValue]
     if invocation.has("allocs") {
       let allocations: [AllocationListStub] = try invocation.client.get("/v1/node/\(node.id)/allocations")
@@ -59,13 +61,6 @@ func nodeTable(_ nodes: [NodeListStub], _ invocation: Invocation) throws -> Prin
     return row
   }
   return Table.columns(header, rows)
-}
-
-/// The lists of servers before 0.3.0 have only the version of Nomad that a client stands in for.
-private func seraiVersion(of node: NodeListStub, _ invocation: Invocation) throws -> String {
-  guard node.seraiVersion.isEmpty else { return node.seraiVersion }
-  let whole: Node? = try invocation.client.optional("/v1/node/\(node.id)")
-  return whole?.attributes["serai.version"] ?? node.version
 }
 
 let nodeEligibility = Command(

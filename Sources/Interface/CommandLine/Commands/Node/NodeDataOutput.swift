@@ -2,7 +2,7 @@ internal import Codec
 internal import Model
 
 extension APIClient {
-  /// Empty if the servers do not say, as Nomad and releases up to 0.4 do not.
+  /// Empty if the servers do not say, as Nomad does not.
   func data(onNode node: Identifier) -> [NodeData] { (try? get("/v1/node/\(node)/data")) ?? [] }
 }
 

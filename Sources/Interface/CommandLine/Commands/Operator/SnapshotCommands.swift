@@ -30,7 +30,7 @@ private func save(
     try file.synchronizeData()
     // A connection that was cut shows here: the file's own checksums say whether it is whole.
     guard try SnapshotTool.inspect(partial).hasKeyRing || passphrase == nil else {
-      throw CommandFailure("the server's version cannot seal the key ring: upgrade it, or save without a passphrase")
+      throw CommandFailure("the server has not sealed the key ring: save without a passphrase")
     }
     if isRedacted { try SnapshotTool.redact(partial) }
     try Files.rename(partial, to: path)

@@ -34,7 +34,6 @@ let jobScale = Command(
   request.target = ["Job": identity.id, "Group": group]
   request.message = invocation.parsed.value("message") ?? "submitted using the command line"
   if let index = try invocation.parsed.unsigned("check-index") {
-    request.enforceIndex = true
     request.jobModifyIndex = index
   }
   invocation.warnOfLostDisks(scaling: group, of: identity.id, namespace: identity.namespace, to: count)

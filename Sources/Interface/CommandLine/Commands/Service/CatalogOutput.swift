@@ -3,7 +3,7 @@ internal import Linux
 
 /// What `service list` and `service info` show of Serai's own catalog, beside the registrations of provider `nomad`.
 ///
-/// Nomad and older servers have no catalog, so a request that fails shows nothing.
+/// Nomad has no catalog, so a request that fails shows nothing.
 extension Invocation {
   /// A table of the catalog's services; nil when it has none.
   var catalogServicesText: Printed? {

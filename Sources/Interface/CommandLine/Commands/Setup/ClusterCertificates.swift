@@ -35,7 +35,7 @@ struct ClusterAuthority {
   }
 
   /// A common name that no other CA has. While a CA is replaced, the old and the new one are both trusted. Peers choose
-  /// between them by name, and so does GnuTLS if one has no key identifier, as those of release 0.4.
+  /// between them by name, and so does GnuTLS if one has no key identifier.
   static func uniqueName() throws -> String {
     let mark: String = String(try Randomness.bytes(4).reduce(UInt64(1)) { $0 << 8 | UInt64($1) }, radix: 16)
     return "Nomad Agent CA \(mark.dropFirst())"

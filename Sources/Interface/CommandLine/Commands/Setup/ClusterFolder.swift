@@ -214,7 +214,7 @@ struct ClusterFolder {
     "https://" + hostPort(machine.host.address, machine.httpPort)
   }
 
-  /// `cli/env.sh` as releases before `SERAI_ADDRS` wrote it.
+  /// `cli/env.sh` without `SERAI_ADDRS`, which also counts as unedited.
   var environmentWithoutList: String {
     [
       ("NOMAD_ADDR", apiAddress(of: machines[0])),

@@ -58,7 +58,7 @@ let tlsStatus = Command(
   path: ["tls", "status"], summary: "List the certificates that a region's agents have in use",
   details: """
     Lists those of the servers and clients, their CAs, and the one that this command
-    showed, beginning with the first to expire. Agents before 0.3 are not listed.
+    showed, beginning with the first to expire.
 
     Exit status: 2 if one has expired or is about to, 1 for an error, 0 otherwise.
     """,

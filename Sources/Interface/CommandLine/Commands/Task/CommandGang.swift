@@ -75,10 +75,6 @@ struct CommandGang {
 
     job["Gang"] = true
     job["TaskGroups"] = .array(nodes > 1 ? [.object(leader), .object(workers)] : [.object(leader)])
-    job["Constraints"] = [
-      ["Operand": "distinct_hosts", "RTarget": "true"],
-      // Older servers would drop the leader, and then run the command on nodes that do not know of it either.
-      ["LTarget": .string("${attr.\(Node.gangLeaderAttribute)}"), "Operand": "is_set"],
-    ]
+    job["Constraints"] = [["Operand": "distinct_hosts", "RTarget": "true"]]
   }
 }

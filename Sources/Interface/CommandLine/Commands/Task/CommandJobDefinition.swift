@@ -46,8 +46,6 @@ func commandJobDefinition(id: String, hasTerminal: Bool, _ invocation: Invocatio
     group["Networks"] = [["Mode": "bridge"]]
   }
   var job: JSONObject = ["ID": .string(id), "Type": "batch", "TaskGroups": .array([.object(group)])]
-  // An older node would start the command without waiting for its streams.
-  job["Constraints"] = [["LTarget": "${attr.serai.version}", "Operand": "version", "RTarget": ">= 0.3.0"]]
   if let pool = parsed.value("node-pool") { job["NodePool"] = .string(pool) }
   if let gang = try CommandGang(parsed, in: namespace) { gang.expand(&job, group: group, task: task) }
   return .object(job)

@@ -64,11 +64,9 @@ struct UIGate: Sendable {
     return .revoke
   }
 
-  /// The key that admits a request to the API. The UI of an agent before 0.3 sends it only as its token.
+  /// The key that admits a request to the API.
   func key(of request: HTTPRequest) -> Identifier? {
-    let shown: [String?] = [
-      request.headers[Self.keyHeader], request.query[Self.keyParameter], request.headers["X-Nomad-Token"],
-    ]
+    let shown: [String?] = [request.headers[Self.keyHeader], request.query[Self.keyParameter]]
     return place(of: \.key, among: shown.compactMap { $0 }).map { passes[$0].key }
   }
 

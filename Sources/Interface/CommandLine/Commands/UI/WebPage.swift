@@ -26,7 +26,7 @@ struct WebPage {
     guard invocation.settings.clientCertificate != nil, invocation.settings.address.lowercased().hasPrefix("https:")
     else { return false }
     if let settings { return settings["VerifiesClients"] != false }
-    // An agent before 0.3 does not say.
+    // Nomad does not say.
     let bytes: [UInt8] = try invocation.client.raw("/ui/settings.json", also: .notFound)
     return try needsProxy(invocation, settings: (try? JSON.decode(JSONValue.self, from: bytes)) ?? .null)
   }

@@ -77,7 +77,7 @@ extension Invocation {
     if try printedRaw(bytes) { return }
     let volume: DynamicHostVolume = try JSON.decode(DynamicHostVolume.self, from: bytes)
 
-    // Nomad and releases up to 0.4 do not have this route.
+    // Nomad does not have this route.
     let list: DataCopyList? = try? client.get("/v1/volume/host/\(volume.id)/copies", namespace: volume.namespace)
     terminal.print(details(of: volume, copies: list?.copies ?? []))
     if let advice = list?.advice, !advice.isEmpty {

@@ -7,7 +7,7 @@ import { HealthCounts, JobHealth, JobStatus, TaskGroup } from "../core/types";
 import { Content } from "./basics";
 import { Moment } from "./events";
 
-/** A server before 0.3 sends no health; then the scheduler's status is all that is known. */
+/** Without a health, the scheduler's status is all that is known. */
 export function healthName(job: JobStatus): string {
   return job.Health?.Status.replace("scaled-to-zero", "scaled to 0") ?? job.Status;
 }

@@ -147,10 +147,6 @@ export class LogView extends Component<Props, unknown> {
     const start = isFiltered ? { tail: initialLines } : { origin: "end", offset: initialBytes };
     const answer = await request(withQuery(path, source === "task" ? { follow: true, ...start } : {}), { signal });
     const reader = answer.body?.getReader();
-    if (isFiltered && !answer.headers.has("X-Serai-Log-Search")) {
-      void reader?.cancel();
-      throw new APIError(400, "This node's release cannot filter logs. Upgrade it, or clear the filters.");
-    }
     const [decoder, colours] = [new TextDecoder(), new ANSIReader()];
     let isFirst = true;
     this.error = undefined;

@@ -168,12 +168,7 @@ export async function followIndexes(): Promise<void> {
       fetchWhatIsDue();
     } catch (error) {
       index = 0;
-      if (error instanceof APIError && error.status === 404) {
-        // The server is of an older release. Until it is upgraded, everything is polled.
-        outage = undefined;
-        refresh();
-        await sleep(5000);
-      } else if (!document.hidden && asked === followedRegion) {
+      if (!document.hidden && asked === followedRegion) {
         outage = { since: outage?.since ?? Date.now(), reason: messageOf(error) };
       }
       redraw();

@@ -154,7 +154,7 @@ function deploymentView(job: Job, deployment: Deployment): Content {
 
 /** The version that the present one is the rollback of. Its deployment is collected long before the versions are. */
 function rollback(job: Job, all: Deployment[]): Content {
-  const deployment = all.find((each) => each.Status === "failed" && each.JobVersion === job.Version - 1 && wasRolledBack(each));
+  const deployment = all.find((each) => each.Status === "failed" && each.JobVersion === job.Version - 1 && each.RollbackVersion !== undefined);
   const versions = jobVersions(job).data?.Versions ?? [];
   const back = versions[0]?.Version === job.Version ? returnOf(versions[0], versions) : undefined;
   if (job.Stop || !(deployment || back?.isAutomatic)) return null;
@@ -197,9 +197,4 @@ export function deploymentsTab(job: Job): Content {
       </Section>,
     ];
   });
-}
-
-/** A deployment that a release up to 0.3 has stored says so only in words. */
-function wasRolledBack({ RollbackVersion, StatusDescription }: Deployment): boolean {
-  return RollbackVersion !== undefined || StatusDescription.includes("rolling back to job version");
 }

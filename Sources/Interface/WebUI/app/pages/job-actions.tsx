@@ -2,7 +2,7 @@
 import { h } from "preact";
 import { Action, announce, FormField, Values } from "../components/action";
 import { Content } from "../components/basics";
-import { APIError, call, encoded, jobRoute, sleep, withQuery } from "../core/api";
+import { call, encoded, jobRoute, sleep, withQuery } from "../core/api";
 import { counted, shortID, toBase64 } from "../core/format";
 import { runsOnEveryNode } from "../core/health";
 import { clientRoute } from "../core/queries";
@@ -31,12 +31,8 @@ async function start(job: Job): Promise<void> {
 async function awaitAvailable(job: Job, id: string): Promise<void> {
   // A verdict also changes with the time, which no blocking query covers.
   for (; ; await sleep(300)) {
-    const verdict = await call<{ Outcome: string; Reason: string }>("GET", jobRoute(job, "/verdict", { allocation: id })).catch((error: unknown) => {
-      // Servers up to 0.4 give no verdicts.
-      if (error instanceof APIError && error.status === 404) return undefined;
-      throw error;
-    });
-    if (!verdict || verdict.Outcome === "succeeded") return;
+    const verdict = await call<{ Outcome: string; Reason: string }>("GET", jobRoute(job, "/verdict", { allocation: id }));
+    if (verdict.Outcome === "succeeded") return;
     if (verdict.Outcome !== "pending") throw new Error(`Allocation ${shortID(id)} is not available after its restart: ${verdict.Reason}.`);
   }
 }

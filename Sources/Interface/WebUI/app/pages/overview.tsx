@@ -124,7 +124,6 @@ export function overviewPage(): JSX.Element {
   function verdict(): Content {
     const place = within(namespace.value);
     if (jobs.length === 0) return <Empty>There are no jobs{place || " yet"}. <a href="/ui/jobs/run">Run {place ? "one" : "your first job"}</a>.</Empty>;
-    if (jobs.some((job) => !job.Health)) return <Notice tone="warning">The servers do not report the health of jobs until they are upgraded.</Notice>;
     if (failing.length + blocked.length + hosts.length > 0) return null;
     // All is well only when every answer is there. What the token may not read is named as such.
     const awaited = [dispatches, allNodes, serverHealth()].find(({ data, error }) => !data && error?.status !== 403);

@@ -127,6 +127,7 @@ package actor NodeFeatures {
   }
 
   package func describe(_ node: inout Node) async {
+    node.attributes.merge(Node.featureAttributes) { _, new in new }
     node.attributes[WorkloadIdentity.nodeAttribute] = "true"
     node.attributes[Namespace.strictAttribute] = "true"
     node.attributes[TrafficLimits.attribute] = "true"
@@ -139,7 +140,6 @@ package actor NodeFeatures {
     }
     node.attributes.merge(consul.attributes) { _, new in new }
     await hostVolumes.describe(&node)
-    node.attributes[TaskCSIPluginConfig.nodeAttribute] = "true"
     (node.csiControllerPlugins, node.csiNodePlugins) = await csiPlugins
   }
 

@@ -178,15 +178,9 @@ package final class CatalogFeed: Sendable {
       writer.cancel()
       stream.cancel()
     }
-    do {
-      try await servers.whileBlocked { [self] in
-        var batches: CatalogBatchReader = CatalogBatchReader()
-        while let bytes = try await stream.read() { try batches.read(bytes, apply) }
-      }
-    } catch let error as RPCError where error.code == .unimplemented {
-      return await WholeCatalog(servers, log: log).follow(
-        until: connection, topics: { state.withLock { Array($0.followed.entries.keys) } }, changing: interest,
-        apply: apply, fail: fail)
+    try await servers.whileBlocked { [self] in
+      var batches: CatalogBatchReader = CatalogBatchReader()
+      while let bytes = try await stream.read() { try batches.read(bytes, apply) }
     }
     throw RPCError(.unavailable, "\(connection.remoteAddress) ended the stream of the catalog")
   }

@@ -33,6 +33,12 @@ package final class BuiltInCatalog: Sendable {
   ) async throws(ClientError) -> NodeCatalogResponse {
     var request = NodeCatalogRequest()
     (request.namespace, request.key, request.isPrefix) = (namespace, key, isPrefix)
-    return try await servers.readCatalog(ClientRPC.catalogKeys, request, after: index, wait: wait)
+    (request.nodeID, request.secretID) = servers.credentials
+    request.index = index
+    request.wait = .seconds(wait.components.seconds)
+
+    return try await ClientError.wrapping("read the catalog") {
+      try await servers.blockingCall(ClientRPC.catalogKeys, request, timeout: wait + ServerLink.callTimeout)
+    }
   }
 }

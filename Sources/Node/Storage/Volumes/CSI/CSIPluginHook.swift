@@ -95,7 +95,7 @@ extension HookContext {
       handle(
         .task(
           task,
-          .unhealthy(reason: LegacyText.pluginPrefix + "did not become healthy in \(config.healthTimeout): \(problem)"))
+          .unhealthy(reason: StatusText.pluginPrefix + "did not become healthy in \(config.healthTimeout): \(problem)"))
       )
     }
   }

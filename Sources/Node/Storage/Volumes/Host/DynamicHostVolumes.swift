@@ -95,8 +95,6 @@ package actor DynamicHostVolumes {
     let unusable = Set(problems.keys.map(\.description))
     node.hostVolumes = offered(beside: node.hostVolumes).filter { !unusable.contains($0.value.id) }
     for (name, version) in pluginVersions { node.attributes[HostVolumeRPC.attribute(ofPlugin: name)] = version }
-    node.attributes[HostVolumeMove.nodeAttribute] = "true"
-    node.attributes[HostVolumeMove.standbyAttribute] = "true"
     if settings.areCollectedWithNode { node.attributes[HostVolumeRPC.collectionAttribute] = "true" }
   }
 

@@ -32,9 +32,6 @@ extension PlayedCluster {
     for number in 0..<nodes {
       var node = HistoryDrawing.node(number, &cluster.random)
       (node.datacenter, node.meta, node.hostVolumes, node.nodeMaxAllocs) = ("dc1", [:], [:], 0)
-      node.attributes[Node.standbyAttribute] = "1"
-      node.attributes[Node.checkpointAttribute] = "true"
-      node.attributes[Node.gangLeaderAttribute] = "true"
       node.nodeResources?.cpu.cpuShares = 4_000
       node.nodeResources?.memory.memoryMB = 8_192
       var device = NodeDeviceResource()
@@ -113,7 +110,7 @@ enum BatchRules {
     var found: [String] = []
     for case .allocation(let shared) in changes.records where shared.value.createIndex == state.index {
       let (new, job) = (shared.value, shared.value.job.value)
-      guard job.usesBatchOptions else { continue }
+      guard job.gang == true || job.hasDependencies || job.parameterizedJob?.maxRunning != nil else { continue }
       let own = state.allocations(ofJob: new.jobKey).map(\.value)
       let live = own.filter { !$0.isClientTerminal }
       if job.gang == true, live.count != job.gangSize || live.contains(where: { $0.createIndex != state.index }) {

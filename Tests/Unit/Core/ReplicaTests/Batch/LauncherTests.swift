@@ -92,17 +92,4 @@ import Testing
   func aLeaderThatCannotLeadIsRefused(file: Jobfile, problem: String) throws {
     #expect(try file.parsed().validate().map { "\($0)" }.joined().contains(problem))
   }
-
-  @Test func olderServersAndClientsDoNotGetIt() throws {
-    var payload = JobRegistration()
-    payload.job = try file.parsed()
-    #expect(LogEntry.jobRegistration(payload).format == 5)
-
-    var cluster = PlayedCluster.batch(nodes: 0)
-    var old = HistoryDrawing.node(0, &cluster.random)
-    old.attributes[Node.standbyAttribute] = "1"
-    cluster.add(old)
-    try cluster.submit(file, work("saves", group: "checkpoint {}"), work("plain", job: "gang = true"))
-    #expect(cluster.started == ["plain"])
-  }
 }

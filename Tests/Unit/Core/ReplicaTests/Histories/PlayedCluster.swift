@@ -20,7 +20,7 @@ struct PlayedCluster {
   /// What happened, for whoever looks for the reason.
   let story = Story()
   var keepsStory = false
-  let features = ClusterFeatures(usesStandbys: false, knowsReplacements: false)
+  let features = ClusterFeatures(usesStandbys: false)
   /// While faults are on, tasks fail by chance.
   var hasFaults = true
   private var events: [Event] = []

@@ -1,3 +1,4 @@
+import Codec
 import DNS
 import Model
 import Net
@@ -21,24 +22,20 @@ private func instance(
   return instance
 }
 
-private func news(_ index: UInt64, names: [String], _ instances: [CatalogInstance] = []) -> NodeCatalogResponse {
-  var response = NodeCatalogResponse()
-  (response.index, response.names, response.instances) = (index, names, instances)
-  return response
+private func contents(of instances: [CatalogInstance]) -> CatalogContents {
+  var contents = CatalogContents()
+  contents.services = Dictionary(grouping: instances) { $0.service.name.lowercased() }
+  return contents
 }
 
 @Suite struct CatalogZoneTests {
   private func ask(_ text: String, _ type: DNSType) throws -> DNSMessage {
-    var contents = CatalogContents()
-    contents.apply(
-      news(
-        1, names: ["web", "ill", "db"],
-        [
-          instance("Web", "10.0.0.1", tags: ["v1.2", "Blue"]), instance("web", "10.0.0.1", port: 81),
-          instance("web", "10.0.0.2", status: "warning", datacenter: "east"), instance("web", "fd00::3"),
-          instance("web", "10.0.0.4", status: "critical"), instance("ill", "10.0.0.5", status: "critical"),
-          instance("db", "db.example"),
-        ]))
+    var contents = contents(of: [
+      instance("Web", "10.0.0.1", tags: ["v1.2", "Blue"]), instance("web", "10.0.0.1", port: 81),
+      instance("web", "10.0.0.2", status: "warning", datacenter: "east"), instance("web", "fd00::3"),
+      instance("web", "10.0.0.4", status: "critical"), instance("ill", "10.0.0.5", status: "critical"),
+      instance("db", "db.example"),
+    ])
     var node = CatalogNode()
     (node.name, node.address, node.datacenter) = ("Box.lan", "10.0.0.9", "dc1")
     contents.nodes = [node]
@@ -112,35 +109,31 @@ private func news(_ index: UInt64, names: [String], _ instances: [CatalogInstanc
   }
 }
 
-@Suite(.timeLimit(.minutes(2))) struct CatalogMirrorTests {
+@Suite(.timeLimit(.minutes(2))) struct ServerMirrorTests {
   @Test func itFollowsChangesAndStartsOverWhenTheIndexGoesBack() async throws {
     let asked = Mutex<[UInt64]>([])
-    let (a, b) = (instance("a", "10.0.0.1"), instance("b", "10.0.0.2"))
-    let answers = [
-      news(5, names: ["a", "gone"], [a, instance("gone", "10.0.0.3")]), news(7, names: ["a", "b"], [b]),
-      news(3, names: []), news(4, names: ["b"], [b]),
-    ]
+    let answers: [UInt64] = [5, 7, 3, 4]
     let (turns, turn) = AsyncStream<Void>.makeStream()
-    let mirror = CatalogMirror(pause: .zero) { index, _ throws(ClientError) in
+    let mirror = ServerMirror<MeshTrust>(pause: .zero) { index, _ throws(ClientError) in
       let count = asked.withLock {
         $0.append(index); return $0.count
       }
-      for await _ in turns { return answers[count - 1] }
+      for await _ in turns { return MeshTrust.with { $0.version = answers[count - 1] } }
       throw ClientError(.system, "no server")
     }
     defer { mirror.stop() }
     turn.yield()
-    #expect(try await mirror.contents(after: 0, wait: .seconds(60)).services.keys.sorted() == ["a", "gone"])
+    #expect(try await mirror.contents(after: 0, wait: .seconds(60)).version == 5)
     turn.yield()
-    #expect(try await mirror.contents(after: 5, wait: .seconds(60)).services == ["a": [a], "b": [b]])
+    #expect(try await mirror.contents(after: 5, wait: .seconds(60)).version == 7)
     turn.yield()
     turn.yield()
-    #expect(try await mirror.contents(after: 7, wait: .seconds(60)).services == ["b": [b]])
+    #expect(try await mirror.contents(after: 7, wait: .seconds(60)).version == 4)
     #expect(asked.withLock { $0.prefix(4) } == [0, 5, 7, 0])
 
     turn.finish()
     await #expect(throws: ClientError.self) { try await mirror.contents(after: 4, wait: .seconds(60)) }
-    #expect(mirror.contents?.services == ["b": [b]], "DNS goes on with the last copy")
+    #expect(mirror.contents?.version == 4, "the last copy stays")
   }
 }
 
@@ -164,8 +157,7 @@ private func news(_ index: UInt64, names: [String], _ instances: [CatalogInstanc
   }
 
   @Test func aJobsServiceComesFirst() {
-    var contents = CatalogContents()
-    contents.apply(news(1, names: ["vault"], [instance("vault", "10.0.0.1", tags: ["ui"], status: "critical")]))
+    let contents = contents(of: [instance("vault", "10.0.0.1", tags: ["ui"], status: "critical")])
     let zone = CatalogZone(region: "global", contents: contents)
     let asked = [("vault", nil), ("vault", "ui"), ("vault", "active"), ("nomad", nil), ("web", nil)].map {
       zone.agentService(askedBy: .service($0.0, tag: $0.1, datacenter: ""))

@@ -1,7 +1,7 @@
 internal import Codec
 internal import Model
 
-/// A difference from Nomad that can be seen in a job. A test keeps the table in step with the page that explains them.
+/// A difference from Nomad that can be seen in a job.
 struct JobDifference: Sendable {
   static let page: String = "docs/reference/differences.md"
   static let all: [JobDifference] = ofTasks + ofContainers + ofGroups + ofTemplates + ofArtifacts + ofIdentities
@@ -24,8 +24,6 @@ struct JobDifference: Sendable {
   }
 
   let section: String
-  /// Some words of each item of that section that it stands for.
-  let quotes: [String]
   let text: String
   let places: @Sendable (Job) -> [String]
 
@@ -39,52 +37,51 @@ struct JobDifference: Sendable {
 
     init(_ name: String) { self.name = name }
 
-    func group(_ quotes: String..., say text: String, if touches: @escaping @Sendable (TaskGroup, Job) -> Bool)
+    func group(say text: String, if touches: @escaping @Sendable (TaskGroup, Job) -> Bool)
       -> JobDifference
     {
-      JobDifference(section: name, quotes: quotes, text: text) { job in
+      JobDifference(section: name, text: text) { job in
         job.taskGroups.filter { touches($0, job) }.map(\.name)
       }
     }
 
-    func task(_ quotes: String..., say text: String, if touches: @escaping @Sendable (JobTask) -> Bool) -> JobDifference
-    {
-      tasks(quotes, text) { task, _ in touches(task) }
+    func task(say text: String, if touches: @escaping @Sendable (JobTask) -> Bool) -> JobDifference {
+      tasks(text) { task, _ in touches(task) }
     }
 
     /// For tasks of `docker` and `podman`.
     func container(
-      _ quotes: String..., say text: String, if touches: @escaping @Sendable (JobTask, TaskGroup) -> Bool
+      say text: String, if touches: @escaping @Sendable (JobTask, TaskGroup) -> Bool
     ) -> JobDifference {
-      tasks(quotes, text) { $0.isContainer && touches($0, $1) }
+      tasks(text) { $0.isContainer && touches($0, $1) }
     }
 
-    func service(_ quotes: String..., say text: String, if touches: @escaping @Sendable (Service) -> Bool)
+    func service(say text: String, if touches: @escaping @Sendable (Service) -> Bool)
       -> JobDifference
     {
-      JobDifference(section: name, quotes: quotes, text: text) { job in
+      JobDifference(section: name, text: text) { job in
         job.taskGroups.filter { $0.allServices.contains(where: touches) }.map(\.name)
       }
     }
 
-    func volume(_ quotes: String..., say text: String, if touches: @escaping @Sendable (VolumeRequest) -> Bool)
+    func volume(say text: String, if touches: @escaping @Sendable (VolumeRequest) -> Bool)
       -> JobDifference
     {
-      JobDifference(section: name, quotes: quotes, text: text) { job in
+      JobDifference(section: name, text: text) { job in
         job.taskGroups.filter { $0.volumes.values.contains(where: touches) }.map(\.name)
       }
     }
 
     /// For tasks with a template that calls one of these functions.
-    func template(_ quotes: String..., say text: String, calling functions: String...) -> JobDifference {
-      tasks(quotes, text) { task, _ in task.templatesCall(functions) }
+    func template(say text: String, calling functions: String...) -> JobDifference {
+      tasks(text) { task, _ in task.templatesCall(functions) }
     }
 
     /// - Parameter touches: gets the source in lower case, with the options as its query.
-    func artifact(_ quotes: String..., say text: String, if touches: @escaping @Sendable (String) -> Bool)
+    func artifact(say text: String, if touches: @escaping @Sendable (String) -> Bool)
       -> JobDifference
     {
-      tasks(quotes, text) { task, _ in
+      tasks(text) { task, _ in
         task.artifacts.contains { artifact in
           touches(
             ((artifact.getterSource ?? "") + artifact.getterOptions.map { "&\($0.key)=\($0.value)" }.joined())
@@ -94,9 +91,9 @@ struct JobDifference: Sendable {
     }
 
     private func tasks(
-      _ quotes: [String], _ text: String, _ touches: @escaping @Sendable (JobTask, TaskGroup) -> Bool
+      _ text: String, _ touches: @escaping @Sendable (JobTask, TaskGroup) -> Bool
     ) -> JobDifference {
-      JobDifference(section: name, quotes: quotes, text: text) { job in
+      JobDifference(section: name, text: text) { job in
         job.taskGroups.flatMap { group in
           group.tasks.filter { !$0.isEnvoy && touches($0, group) }.map { "\(group.name).\($0.name)" }
         }

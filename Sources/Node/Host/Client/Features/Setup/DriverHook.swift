@@ -81,8 +81,7 @@ final class DriverHook: TaskHook {
       plan.job.type == .service && plan.job.taskGroups.count == 1 && plan.group.tasks.count == 1
       && max(plan.group.count ?? 1, plan.group.update?.canary ?? 0) == 1
     guard !name.isEmpty, !isAlone, !plan.allocation.deploymentID.isNone,
-      context.machine.members[task.name]?.machine.attempt == 0,
-      await servers.agreesOnImages
+      context.machine.members[task.name]?.machine.attempt == 0
     else { return false }
     context.hookStateChanged()
     let deadline: ContinuousClock.Instant = .now + Self.agreementTimeout

@@ -18,7 +18,7 @@ package final class BuiltInMesh: Sendable {
 
   package init(servers: ServerLink, catalog: BuiltInCatalog) {
     (self.servers, region, feed) = (servers, catalog.region, catalog.feed)
-    trust = servers.meshTrust(omitsIntentions: true)
+    trust = servers.meshTrust()
   }
 
   /// Has the servers certify a key for a service of an allocation.

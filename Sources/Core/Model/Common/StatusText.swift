@@ -1,8 +1,5 @@
-/// The sentences by which releases up to 0.3 say how something ended, and what each means.
-///
-/// This table is frozen. Stored records hold these sentences, old clients send them, and old servers and commands match them,
-/// so they are still written beside the codes. They are read only here, and only for a record that has no code.
-public enum LegacyText {
+/// The sentences of statuses and events that are matched as well as shown. Stored records hold them, so none may change.
+public enum StatusText {
   // MARK: Allocations
 
   /// The client description of an allocation that has timed out.
@@ -20,53 +17,6 @@ public enum LegacyText {
   /// Whether a client description says that.
   public static func reportsExcessDisk(_ description: String) -> Bool { description.contains(exceedsDisk) }
 
-  /// What a report without a code means; nil if the allocation has not ended.
-  public static func endCause(
-    _ status: AllocationClientStatus, _ description: String, desired: AllocationDesiredStatus
-  ) -> EndCause? {
-    switch status {
-    case .pending, .running, .unknown: nil
-    case .failed: description == failedToPrepare ? .preparationFailed : .failed
-    case .lost: description == interrupted ? .interrupted : .lost
-    case .complete where description == outOfTime: .timedOut
-    case .complete where description == stoppedBeforeStart: .stopped
-    // Such a report does not say whether the work ended before the stop arrived.
-    case .complete: desired == .run ? .succeeded : .stopped
-    }
-  }
-
-  /// What a desired description means; nil for any other text.
-  public static func stopReason(_ description: String) -> StopReason? { stopReasons[description] }
-
-  private static let stopReasons: [String: StopReason] = StopReason.allCases.reduce(into: [:]) { reasons, reason in
-    reasons[sentence(for: reason)] = reason
-  }
-
-  static func sentence(for reason: StopReason) -> String {
-    switch reason {
-    case .standbyCancelled: "no longer needed as a replacement; it never started"
-    case .standbyFailed: "could not be prepared; the allocation that it was to replace was not stopped"
-    case .gangBroken: "another member of its gang has failed, was lost or stopped, or ran out of time"
-    case .leaderEnded: "the leader of its gang has succeeded"
-    case .suspended: "stopped by a drain or with its gang, after notice to save a checkpoint"
-    case .jobStopped: "job was stopped"
-    case .groupRemoved: "group is no longer in the job"
-    case .jobReplaced: "job was purged and registered anew"
-    case .countReduced: "count of the group was reduced"
-    case .updated: "replaced by an update of the job"
-    case .nodeLost: "node is down"
-    case .nodeGone: "node is no longer registered"
-    case .migrating: "moved to another node"
-    case .drainDeadline: "stopped at the deadline of its node's drain"
-    case .rescheduled: "rescheduled after it failed"
-    case .rescheduleRequested: "stopped on request, to be replaced as its reschedule block allows"
-    case .canarySuperseded: "canary of a deployment that has ended without promotion"
-    case .nodeNoLongerEligible: "node no longer meets the job's constraints"
-    case .replacementKept: "its replacement was kept when its node was heard of again"
-    case .originalKept: "the allocation that it replaced was kept when its node was heard of again"
-    }
-  }
-
   // MARK: Deployments
 
   /// How the description of a deployment begins whose standby has failed.
@@ -82,12 +32,8 @@ public enum LegacyText {
   /// Whether the description of a deployment names it.
   public static func asksToUnblock(_ description: String) -> Bool { description.contains(unblockCommand) }
 
-  static func failureCause(ofDeployment description: String) -> EndCause {
-    if description.hasPrefix(preparationFailure) { return .preparationFailed }
-    return description.hasPrefix(progressDeadline) ? .timedOut : .failed
-  }
-
-  static func rollbackTarget(ofDeployment description: String) -> UInt64? {
+  /// Returns the version that the description of a failed deployment names as the target of a rollback.
+  public static func rollbackTarget(ofDeployment description: String) -> UInt64? {
     guard let phrase = description.ranges(of: rollback).last else { return nil }
     return UInt64(description[phrase.upperBound...].dropFirst().prefix(while: \.isNumber))
   }
