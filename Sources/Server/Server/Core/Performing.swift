@@ -131,7 +131,6 @@ extension ServerCore {
     guard isLeading != wasLeading else { return }
     wasLeading = isLeading
     autopilot = Autopilot()
-    removed = []
     guard wasLeading else { return }
     // Whoever restores a snapshot asked the leader before this one, and begins anew.
     if let restoration = replica.state.reader.restoration, !restoration.isNone {

@@ -1,4 +1,3 @@
-import Codec
 import DNS
 import Model
 import Net
@@ -118,7 +117,11 @@ private func contents(of instances: [CatalogInstance]) -> CatalogContents {
       let count = asked.withLock {
         $0.append(index); return $0.count
       }
-      for await _ in turns { return MeshTrust.with { $0.version = answers[count - 1] } }
+      for await _ in turns {
+        var trust = MeshTrust()
+        trust.version = answers[count - 1]
+        return trust
+      }
       throw ClientError(.system, "no server")
     }
     defer { mirror.stop() }
