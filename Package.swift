@@ -293,10 +293,10 @@ let modules: [Target] = [
   module(
     "Node/Host/Client",
     [
-      "Artifact", "Async", "ClientConfig", "Codec", "Devices", "DriverManagement", "Drivers", "Fingerprint", "Images",
-      "Isolation", "Lifecycle", "Linux", "Log", "LogForwarding", "Model", "Net", "Networking", "Runner", "Secrets",
-      "ServerConnection", "Services", "Storage", "Supervisor", "Telemetry", "Templates", "Transport", "VaultAPI",
-      "Volumes", "Workload",
+      "Artifact", "Async", "CNI", "ClientConfig", "Codec", "Devices", "DriverManagement", "Drivers", "Fingerprint",
+      "Images", "Isolation", "Lifecycle", "Linux", "Log", "LogForwarding", "Model", "Net", "Netlink", "Networking",
+      "Runner", "Secrets", "ServerConnection", "Services", "Storage", "Supervisor", "Telemetry", "Templates",
+      "Transport", "VaultAPI", "Volumes", "Workload",
     ]),
   module(
     "Node/Host/Doctor",
@@ -505,8 +505,9 @@ let testTargets: [Target] = [
   tests(
     "Node/Host/ClientTests",
     [
-      "Artifact", "Client", "ClientConfig", "Codec", "Isolation", "Lifecycle", "Linux", "Log", "Model", "Runner",
-      "ServerConnection", "Storage", "Supervisor", "TestJobfiles", "TestKit", "Transport", "Workload",
+      "Artifact", "CNI", "Client", "ClientConfig", "Codec", "Isolation", "Lifecycle", "Linux", "Log", "Model",
+      "Netlink", "Runner", "ServerConnection", "Storage", "Supervisor", "TestJobfiles", "TestKit", "Transport",
+      "Workload",
     ]),
   tests(
     "Node/Host/ClientConfigTests", ["Async", "ClientConfig", "Codec", "Isolation", "Linux", "Model", "Supervisor"]),
@@ -526,7 +527,7 @@ let testTargets: [Target] = [
   tests(
     "Interface/APITests",
     [
-      "ACL", "API", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Server", "State", "TestKit",
+      "ACL", "API", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Replica", "Server", "State", "TestKit",
       "Transport",
     ]),
   tests(

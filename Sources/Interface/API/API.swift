@@ -189,7 +189,7 @@ public struct API: Sendable {
   private func answer(_ request: APIRequest, _ route: Route, _ outcome: inout RequestOutcome) async throws
     -> HTTPResponse
   {
-    // A server checks before it looks for a node: that would tell what exists, and an older client checks nothing.
+    // A server checks before it looks for a node: that would tell what exists.
     let checked: APIRequest? =
       context.server != nil && route.place.isNode ? try await admitted(request, route, &outcome) : nil
     if let connection = try await hop(for: route, request) {
@@ -269,13 +269,11 @@ public struct API: Sendable {
 
   /// A request whose token is still to come goes only to a client that will check it.
   private func requireTokenChecks(at connection: RPCConnection) async throws {
-    guard connection.peer?.role == .client else { return }
-    do throws(RPCError) {
-      let answer = try await connection.call(method: ClientRPC.checksTokens, body: [], timeout: Server.requestTimeout)
-      if context.configuredAccess == .tokens || answer == ClientRPC.checksTokensByDefault { return }
-    } catch {
-      guard error.code == .unimplemented else { throw error }
-    }
+    // With ACLs on, every client checks.
+    guard connection.peer?.role == .client, context.configuredAccess != .tokens else { return }
+
+    let answer = try await connection.call(method: ClientRPC.checksTokens, body: [], timeout: Server.requestTimeout)
+    if answer == ClientRPC.checksTokensByDefault { return }
     throw APIError.denied("the node's client is too old to check a token: upgrade it, or send the token in a header")
   }
 

@@ -5,7 +5,7 @@ extension WorkloadIdentity {
   public static let defaultName: String = "default"
   /// The audience of tokens for the cluster's own API.
   public static let clusterAudience: String = "nomadproject.io"
-  /// The node attribute of clients that give tasks their identities. Those of earlier releases would ignore the block.
+  /// The node attribute of clients that give tasks their identities.
   public static let nodeAttribute: String = "nomad.workload_identity"
   /// The lifetime of a token for another system, unless `ttl` says otherwise.
   public static let defaultTTL: Nanoseconds = .hours(1)

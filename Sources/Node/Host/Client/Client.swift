@@ -1,6 +1,6 @@
 internal import Async
 public import ClientConfig
-internal import Codec
+public import Codec
 internal import DriverManagement
 internal import Fingerprint
 public import Images
@@ -98,16 +98,21 @@ public actor Client {
 
   /// Looks at the host, takes back what an earlier agent ran, and begins to talk to the servers. Returns when tasks are
   /// back in hand, before a server was reached.
+  /// - Parameter askingVersion: see `ServerLink.VersionQuery`.
   /// - Throws: `.system` when the data directory or the database cannot be used.
-  public func start() async throws(ClientError) {
+  public func start(
+    askingVersion: @escaping @Sendable (RPCConnection, Identifier, Identifier) async throws -> String = { _, _, _ in ""
+    }
+  ) async throws(ClientError) {
     try await ensureDirectories()
+    await Migration.run(configuration, store: store, log: log)
     let access = try await openClusterAccess()
     identity = try await loadIdentity()
     let epoch: UInt32 = await ReportEpoch.next(in: store, log: log)
     updates.begin(epoch: epoch)
     bootEpoch = await ReportEpoch.ofBoot(epoch, in: store, log: log)
     metadata = try await NodeMetadataStore(fixed: configuration.meta, store: store)
-    let servers: ServerLink = makeServerLink(access)
+    let servers: ServerLink = makeServerLink(access, askingVersion)
     let changed: @Sendable () async -> Void = { [weak self] in await self?.refreshNode() }
     let features: NodeFeatures = try await NodeFeatures(
       configuration, servers: servers, drivers: drivers, store: store, log: log
@@ -135,6 +140,7 @@ public actor Client {
     serversAreReached(false)
     await servers.start()
     chores = [
+      Task { [configuration] in await OldSnapshotStores.remove(stateDirectory: configuration.stateDirectory) },
       chore(after: .zero) { await $0.reconcileNetworks() },
       chore(after: .zero) { await $0.collectImages() },
       chore(after: .zero) { client in
@@ -183,13 +189,14 @@ public actor Client {
     }
   }
 
-  private func makeServerLink(_ access: ClusterAccess?) -> ServerLink {
+  private func makeServerLink(_ access: ClusterAccess?, _ askVersion: @escaping ServerLink.VersionQuery) -> ServerLink {
     var client = ServerLink.Client(
       node: { [weak self] in await self?.node ?? Node() },
       received: { [weak self] message in await self?.received(message) }, updates: updates,
       hasAllocations: { [weak self] in await self?.hasAllocations ?? false },
       isReached: { [weak self] reached in await self?.serversAreReached(reached) },
-      introductionToken: { [token = IntroductionToken(configuration), log] in await token.read(log: log) })
+      introductionToken: { [token = IntroductionToken(configuration), log] in await token.read(log: log) },
+      askVersion: askVersion)
     client.cluster = cluster
     return ServerLink(
       endpoint: endpoint, servers: configuration.servers, identity: identity, client: client, log: log.named("rpc"),

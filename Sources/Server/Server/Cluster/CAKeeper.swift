@@ -3,7 +3,6 @@ internal import ClusterTrust
 internal import Codec
 internal import Log
 internal import Model
-internal import Replica
 internal import State
 internal import Transport
 
@@ -80,7 +79,7 @@ struct CAKeeper: Subsystem {
 
   /// Puts a CA into the log, or encrypts the stored CA again after the active root key has changed.
   private func storeCA() async throws {
-    guard allReadTrust else { return }
+    guard raftStatus.supportsClusterTrust else { return }
     let stored = reader.clusterCA
     var readable = try decrypt(stored)
     if stored != nil, readable == nil {
@@ -114,13 +113,6 @@ struct CAKeeper: Subsystem {
         "no server can decrypt the stored CA, so this server's replaces it. If a snapshot was restored without its keys, restore "
           + "it with them, or run `serai setup join` with a new token on each client")
     }
-  }
-
-  /// A member that gossip does not know at the moment reads what the log holds already.
-  private var allReadTrust: Bool {
-    if reader.logFormat >= LogFormat.clusterTrust { return true }
-    let upgraded = links.pool.filter { $0.logFormat >= LogFormat.clusterTrust }.map(\.id)
-    return raftStatus.peers.allSatisfy { $0.id == id || upgraded.contains($0.id) }
   }
 
   /// Nil while that region has none.

@@ -20,7 +20,7 @@ extension NodeRPC {
 
   /// Gives the cluster an id if it has none and all servers can store one.
   func ensureClusterID() async {
-    guard reader.clusterID.isNone, raftStatus.supportsClusterID else { return }
+    guard reader.clusterID.isNone, raftStatus.supportsClusterTrust else { return }
 
     var generator = SystemRandomNumberGenerator()
     var naming = ClusterNaming()

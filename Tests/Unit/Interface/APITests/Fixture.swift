@@ -5,6 +5,7 @@ import JWT
 import Linux
 import Log
 import Model
+import Replica
 import Server
 import State
 import TestKit
@@ -47,6 +48,8 @@ final class TestAPI: Sendable {
     configuration.snapshotsPath = path + "/snapshots"
     configuration.variableCipher = VariableCipher(seal: { text, _ in text }, open: { text, _ in text })
     configuration.acl.isOpen = true
+    // The played nodes prepare no standbys.
+    configuration.duties.preparesUpdates = false
     configure(&configuration)
     if configuration.acl.isEnabled { configuration.acl.isOpen = false }
     server = try await Server.open(

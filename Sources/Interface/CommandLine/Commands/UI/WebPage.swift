@@ -30,7 +30,7 @@ struct WebPage {
     let isHTTPS: Bool = invocation.settings.address.lowercased().hasPrefix("https:")
     guard isOnSocket || isHTTPS && invocation.settings.clientCertificate != nil else { return false }
     if let settings { return isOnSocket ? settings["HasTLS"] == true : settings["VerifiesClients"] != false }
-    // An agent before 0.3 does not say.
+    // Nomad does not say.
     let bytes: [UInt8] = try invocation.client.raw("/ui/settings.json", also: .notFound)
     return try needsProxy(invocation, settings: (try? JSON.decode(JSONValue.self, from: bytes)) ?? .null)
   }
