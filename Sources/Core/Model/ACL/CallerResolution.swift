@@ -3,7 +3,7 @@ public import Codec
 extension ClientRPC {
   /// `ResolveCallerRequest` → `ResolveCallerResponse`: a client asks whose token it was shown.
   public static let resolveCaller: String = "ACL.ResolveCaller"
-  /// From a server of 0.5 to a client, with nothing. It hands on a WebSocket without a token only if this is answered.
+  /// From a server to a client, with nothing. The answer decides whether a WebSocket without a token is handed on.
   public static let checksTokens: String = "Node.ChecksTokens"
   /// Its answer from a client that checks them also where no `acl` block is written. Others answer with nothing.
   public static let checksTokensByDefault: [UInt8] = [1]

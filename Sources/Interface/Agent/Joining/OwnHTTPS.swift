@@ -2,6 +2,7 @@ internal import ClusterTrust
 internal import Fingerprint
 internal import HTTP
 internal import Linux
+internal import Model
 internal import Net
 internal import TLS
 internal import Transport

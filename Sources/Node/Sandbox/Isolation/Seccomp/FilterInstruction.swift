@@ -11,6 +11,7 @@ struct FilterInstruction {
     static let answer: UInt16 = 0x06
     static let jumpIfEqual: UInt16 = 0x15
     static let jumpIfAtLeast: UInt16 = 0x35
+    static let jumpIfBits: UInt16 = 0x45
   }
 
   var bytes: [UInt8] {
