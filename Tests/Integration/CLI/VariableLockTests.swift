@@ -44,7 +44,8 @@ import Testing
       #expect(try await items() == ["a": "1", "b": "3"])
 
       let partial = try await agent.serai("var", "put", "app", "b=4")
-      #expect(partial.code == 0 && partial.errors.contains("removed \"a\""), "\(partial)")
+      #expect(partial.code == 1 && partial.errors.contains("remove \"a\""), "\(partial)")
+      try await agent.succeeds("var", "put", "-force", "app", "b=4")
       // More writes of the same items than the servers keep versions.
       for _ in 1...4 { try await agent.succeeds("var", "put", "-merge", "app", "b=4") }
       try await agent.succeeds("var", "revert", "app")

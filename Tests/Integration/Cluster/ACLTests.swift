@@ -114,7 +114,7 @@ private struct Shell {
         policy: "vars", #"namespace "default" { variables { path "app/*" { capabilities = ["write"] } } }"#)
       let writer = try await root.shell.token(from: "acl token create -policy vars")
       for shell in shells.map({ $0.using("NOMAD_TOKEN", writer.secret) }) {
-        try await shell.succeeds("var put -out=none app/a k=v")
+        try await shell.succeeds("var put -force -out=none app/a k=v")
         #expect(try await "\(shell.run("var put -force other k=v"))".contains("variables:write on \"other\""))
       }
       #expect(try await writer.shell.run("acl can variables:write app/a").code == 0)

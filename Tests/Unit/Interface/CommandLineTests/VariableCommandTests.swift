@@ -102,10 +102,10 @@ import Testing
   @Test func argumentsWinOverTheSpecification() async throws {
     try await withFile(#"{"Path": "else/where", "Namespace": "team", "Items": {"a": "1", "b": "2"}}"#) { path in
       let (outcome, agent) = try await FakeAgent.run(
-        ["var", "put", "-out", "none", "app/db", "@\(path)", "b=3"], answers)
+        ["var", "put", "-force", "-out", "none", "app/db", "@\(path)", "b=3"], answers)
       #expect(outcome.output == "Updated variable \"app/db\" with modify index 12\n", "\(outcome)")
-      #expect(agent.asked == ["GET /v1/var/app/db?namespace=team", "PUT /v1/var/app/db?namespace=team"])
-      #expect(try agent.body(1)["Items"] == ["a": "1", "b": "3"])
+      #expect(agent.asked == ["PUT /v1/var/app/db?namespace=team"])
+      #expect(try agent.body(0)["Items"] == ["a": "1", "b": "3"])
       let (_, other) = try await FakeAgent.run(["var", "put", "-namespace=x", "-force", "app/db", "@\(path)"], answers)
       #expect(other.asked.last == "PUT /v1/var/app/db?namespace=x")
     }
@@ -130,16 +130,28 @@ import Testing
     }
   }
 
-  @Test func itemsThatAWriteRemovesAreNamed() async throws {
-    let (partial, _) = try await FakeAgent.run(["var", "put", "app/db", "user=you"], answers)
-    #expect(partial.status == 0 && partial.errors.contains(#"removed "a key" from"#), "\(partial)")
+  @Test func aWriteThatWouldRemoveItemsIsRefused() async throws {
+    let (partial, unwritten) = try await FakeAgent.run(["var", "put", "app/db", "user=you"], answers)
+    #expect(partial.status == 1 && partial.errors.contains(#"remove "a key" from"#), "\(partial)")
+    #expect(partial.errors.contains("-merge") && partial.errors.contains("-force"))
+    #expect(unwritten.asked == ["GET /v1/var/app/db"])
 
-    let (whole, _) = try await FakeAgent.run(["var", "put", "app/db", "user=you", "a key=1"], answers)
+    let (whole, agent) = try await FakeAgent.run(["var", "put", "app/db", "user=you", "a key=1"], answers)
     #expect(whole.status == 0 && whole.errors.isEmpty, "\(whole)")
+    #expect(agent.asked.last == "PUT /v1/var/app/db?cas=12")
 
-    let unreadable = answers.merging(["GET /v1/var/app/db": [.init("Permission denied", status: .forbidden)]]) { $1 }
-    let (blind, _) = try await FakeAgent.run(["var", "put", "app/db", "user=you"], unreadable)
-    #expect(blind.status == 0 && blind.errors.isEmpty, "\(blind)")
+    let (forced, _) = try await FakeAgent.run(["var", "put", "-force", "app/db", "user=you"], answers)
+    #expect(forced.status == 0 && forced.errors.isEmpty, "\(forced)")
+  }
+
+  @Test(arguments: [true, false]) func aTokenThatCannotReadOnlyCreates(exists: Bool) async throws {
+    let written: FakeAgent.Answer = exists ? .init("{}", status: .conflict) : .init(Self.variable)
+    let (outcome, agent) = try await FakeAgent.run(
+      ["var", "put", "app/db", "user=you"],
+      ["GET /v1/var/app/db": [.init("Permission denied", status: .forbidden)], "PUT /v1/var/app/db": [written]])
+
+    #expect(agent.asked.last == "PUT /v1/var/app/db?cas=0")
+    #expect(outcome.status == (exists ? 1 : 0) && outcome.errors.contains("-force") == exists, "\(outcome)")
   }
 
   @Test func aBinaryValueIsRefused() async throws {
@@ -150,6 +162,9 @@ import Testing
     try Files.replace(path, with: [0xFE, 0xED], permissions: 0o600)
     let (binary, _) = try await FakeAgent.run(command, answers)
     #expect(binary.status == 1 && binary.errors.contains(#""a key" is not UTF-8 text"#), "\(binary)")
+
+    let (argument, _) = try await FakeAgent.run(["var", "put", "app/db", "user=you", "a key=\u{FFFD}"], answers)
+    #expect(argument.status == 1 && argument.errors.contains("base 64"), "\(argument)")
 
     try Files.replace(path, with: Array("grün".utf8), permissions: 0o600)
     let (text, _) = try await FakeAgent.run(command, answers)
@@ -172,7 +187,7 @@ import Testing
   }
 
   @Test func notesGoToStandardError() async throws {
-    let (outcome, _) = try await FakeAgent.run(["var", "put", "-verbose", "app/db", "a=1"], answers)
+    let (outcome, _) = try await FakeAgent.run(["var", "put", "-force", "-verbose", "app/db", "a=1"], answers)
     #expect(outcome.output.hasPrefix("{\n") && outcome.output.hasSuffix("}\n"))
     #expect(outcome.errors.contains("Writing to path \"app/db\"") && outcome.errors.contains("modify index 12"))
   }

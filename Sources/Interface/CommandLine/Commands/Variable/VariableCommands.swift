@@ -86,18 +86,20 @@ let variablePut = Command(
 
     A value of "@file" is read from that file, and a value of "-" from standard
     input; "\\@" begins a value with "@". After the first item, "@file" or "-" alone
-    adds the items of a JSON object. Existing items that are not given are removed,
-    and named on standard error if the token may read them. -merge keeps them.
+    adds the items of a JSON object.
 
-    The write succeeds only if the variable has the modify index from -check-index
-    or the specification; -force ignores the specification's. Only -merge needs the
-    right to read the variable.
+    A write that would remove existing items is refused, as is one to an existing
+    variable that the token may not read. -merge keeps those items. -force removes
+    them, and so does a write with a modify index from -check-index or the
+    specification, which succeeds only if the variable has that index. -force
+    ignores the specification's index.
     """,
   flags: VariableOutput.ofWritten.flags + [
     .value(
       "check-index", "index",
       "Write only if the variable's modify index equals this. 0 requires that it does not exist."),
-    .bool("force", "Write without checking the modify index."), .bool("quiet", "Print only warnings."),
+    .bool("force", "Remove the items that are not given, and ignore the specification's index."),
+    .bool("quiet", "Print only warnings."),
     .bool("merge", "Keep the items that are not given. They are not printed."),
     .value("in", "format", "The format of the specification: hcl or json.", completion: .oneOf(["hcl", "json"])),
     .bool("verbose", "Report progress on standard error."), uiFlag,
@@ -144,6 +146,12 @@ let variablePut = Command(
   return 0
 }
 
+private func notText(_ key: String) -> CommandFailure {
+  CommandFailure(
+    "the value of \"\(key)\" is not UTF-8 text: save it as UTF-8. "
+      + "Store binary data in base 64, and read it with the template function base64Decode")
+}
+
 /// What one argument of `var put` sets: `key=value`, or a file with a JSON object of texts.
 private func items(in argument: String) throws -> [(key: String, value: String)] {
   func contents(_ word: String) throws -> [UInt8]? {
@@ -163,14 +171,14 @@ private func items(in argument: String) throws -> [(key: String, value: String)]
   }
   return try keyValues([argument], flag: "put").map { key, value in
     let literal: String = value.hasPrefix("\\@") ? String(value.dropFirst()) : value
-    guard let bytes = try contents(value) else { return (key, literal) }
+    guard let bytes = try contents(value) else {
+      // The runtime has already replaced the bytes of an argument that are not UTF-8.
+      if literal.unicodeScalars.contains("\u{FFFD}") { throw notText(key) }
+      return (key, literal)
+    }
 
     // Items travel as JSON strings, which cannot hold other bytes.
-    guard let text = String(validating: bytes, as: UTF8.self) else {
-      throw CommandFailure(
-        "the value of \"\(key)\" is not UTF-8 text: save it as UTF-8. "
-          + "Store a binary file in base 64, and read it with the template function base64Decode")
-    }
+    guard let text = String(validating: bytes, as: UTF8.self) else { throw notText(key) }
     return (key, text)
   }
 }
