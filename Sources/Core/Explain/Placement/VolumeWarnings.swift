@@ -4,11 +4,10 @@ package import State
 
 /// Uses of volumes that lose a database's rows. Released jobs may rely on them, so they are not refused.
 extension Job {
-  /// One sentence for each host volume that can get two writers, and for each container volume that only looks named.
+  /// One sentence for each host volume that can get two writers.
   package func volumeWarnings(in state: StateReader) -> [String] {
     taskGroups.flatMap { group in
-      let sentences = sharedVolumeWarnings(of: group, state) + group.tasks.flatMap(\.unnamedVolumeWarnings)
-      return sentences.map { "group \"\(group.name)\": \($0)" }
+      sharedVolumeWarnings(of: group, state).map { "group \"\(group.name)\": \($0)" }
     }
   }
 
@@ -73,31 +72,5 @@ extension VolumeRequest {
 
     let nodes = state.nodes.map(\.value.value).filter { $0.hostVolumes[claim.volume.text] != nil }
     return !nodes.isEmpty && nodes.allSatisfy(claim.excludesWriters)
-  }
-}
-
-extension JobTask {
-  /// Sources that mean the task's own directories.
-  private static let ownDirectories: Set<Substring> = [".", "..", "alloc", "local", "secrets", "tmp"]
-
-  /// `docker run -v pgdata:/data` makes a named volume. In a job, the same text is a path in the task's directory.
-  fileprivate var unnamedVolumeWarnings: [String] {
-    guard driver == "docker" || driver == "podman", config["volume_driver"] == nil else { return [] }
-
-    let destinations = templates.compactMap(\.destPath) + artifacts.compactMap(\.relativeDest)
-    let provided = Self.ownDirectories.union(destinations.flatMap { $0.split(separator: "/").prefix(2) })
-
-    return (config["volumes"]?.arrayValue ?? []).compactMap(\.stringValue).compactMap { entry in
-      let parts = entry.split(separator: ":")
-      guard parts.count >= 2, !provided.contains(parts[0]) else { return nil }
-
-      let isBareName = !parts[0].contains("/") && !parts[0].contains("$")
-      let isReadOnly = parts.count > 2 && parts[2].split(separator: ",").contains("ro")
-      guard isBareName, !isReadOnly else { return nil }
-
-      let alternative = driver == "docker" ? ", or set volume_driver = \"local\" for a named volume on the node" : ""
-      return "task \"\(name)\": in volumes, \"\(parts[0])\" is a directory of the task, so its data ends with the "
-        + "allocation, at the next update. To keep the data, use a host volume\(alternative)"
-    }
   }
 }

@@ -146,6 +146,14 @@ public final class JobAdmission: Subsystem {
     job: Job, problems: [String], warnings: [String]
   ) {
     guard let given else { throw ServerError(.invalid, "the request has no job: send {\"Job\": {…}}") }
+    let job = try completed(given, namespace: namespace)
+
+    let found = StandaloneChecks.findings(of: job, given: given, driverFindings: configuration.driverFindings)
+    return (job, found.problems + problems(of: job), found.warnings + warnings(about: job))
+  }
+
+  /// The job with its defaults and what servers add to it.
+  func completed(_ given: Job, namespace: String) throws(ServerError) -> Job {
     var job = given.regional(configuration.region)
     if job.namespace?.isEmpty ?? true { job.namespace = namespace }
     // "global" is what a job says that names none; the region of this server is what tasks and constraints see.
@@ -158,9 +166,7 @@ public final class JobAdmission: Subsystem {
     job.fillRegistrationDefaults(
       nodePool: reader.namespace(job.key.namespace)?.value.nodePoolConfiguration?.defaultPool ?? "default")
     job.addIdentityRequirements(configuration.identity)
-
-    let found = StandaloneChecks.findings(of: job, given: given, driverFindings: configuration.driverFindings)
-    return (job, found.problems + problems(of: job), found.warnings + warnings(about: job))
+    return job
   }
 
   /// What is allowed and yet probably not meant, one sentence each.
@@ -217,6 +223,7 @@ public final class JobAdmission: Subsystem {
     errors += job.unknownTimeZones { configuration.duties.timeZone($0) != nil }
     errors += job.vaultProblems(configuration.identity)
     let state = reader
+    errors += dataLossProblems(of: job, in: state)
     if let namespace = job.namespace, state.namespace(namespace) == nil {
       errors.append(
         "job: namespace \"\(namespace)\" does not exist: create it with `serai namespace apply \(shellWord(namespace))`"

@@ -83,16 +83,21 @@ import Testing
   }
 
   @Test(arguments: [
-    ("pgdata:/data", true), ("pgdata:/data:ro", false), ("local:/data", false), ("local/db:/data", false),
-    ("/srv/db:/data", false), ("/data", false),
+    ("pgdata:/data", true), ("./data:/data", true), ("db/data:/data:rw", true), ("../data:/data", true),
+    ("local/../data:/data", true), ("conf/db:/data", true), ("pgdata:/data:ro", false), ("local:/data", false),
+    ("./local/db:/data", false), ("../alloc/data:/data", false), (".:/app", false), ("..:/all", false),
+    ("/srv/db:/data", false), ("../../db:/data", false), ("/data", false), ("${NOMAD_META_dir}:/data", false),
+    ("./conf:/etc/app", false), ("conf/app.yml:/app.yml", false),
   ])
-  func aContainerVolumeThatOnlyLooksNamedIsWarnedOf(entry: String, isWarned: Bool) {
+  func aContainerVolumeThatOnlyLooksPersistentIsRefused(entry: String, isRefused: Bool) {
     var job = makeJob("a", count: 1) { $0.taskGroups[0].tasks[0].driver = "docker" }
+    job.taskGroups[0].tasks[0].templates = [Template()]
+    job.taskGroups[0].tasks[0].templates[0].destPath = "conf/app.yml"
     job.taskGroups[0].tasks[0].config["volumes"] = .array([.string(entry)])
-    #expect(job.volumeWarnings(in: Cluster().reader).count == (isWarned ? 1 : 0))
+    #expect(job.ephemeralMountProblems.count == (isRefused ? 1 : 0))
 
     job.taskGroups[0].tasks[0].config["volume_driver"] = "local"
-    #expect(job.volumeWarnings(in: Cluster().reader).isEmpty)
+    #expect(job.ephemeralMountProblems.isEmpty)
   }
 
   @Test func aNewVolumeGoesWhereTheJobsOfItsNamespaceCanRun() throws {
