@@ -28,10 +28,7 @@ extension Job {
   private func secondWriter(of request: VolumeRequest, in group: TaskGroup, _ state: StateReader) -> String? {
     let isAloneOnNode = (constraints + group.constraints).contains(where: \.separatesHosts)
 
-    if !isAloneOnNode {
-      if rollingUpdate(of: group)?.canary ?? 0 > 0 { return "a canary and the allocation that it replaces" }
-      if group.count ?? 1 > 1, !request.perAlloc { return "several of its allocations" }
-    }
+    if !isAloneOnNode, group.count ?? 1 > 1, !request.perAlloc { return "several of its allocations" }
 
     let name = request.source(forAllocation: 0)
     let sibling = taskGroups.first { $0.name != group.name && $0.writes(toHostVolume: name) }
@@ -51,7 +48,7 @@ extension Job {
 }
 
 extension Constraint {
-  fileprivate var separatesHosts: Bool { operand == "distinct_hosts" && booleanValue != false }
+  var separatesHosts: Bool { operand == "distinct_hosts" && booleanValue != false }
 }
 
 extension TaskGroup {
@@ -62,12 +59,12 @@ extension TaskGroup {
 
 extension VolumeRequest {
   /// Whether it writes to a host volume, and says neither that it wants one writer nor that it wants several.
-  fileprivate var writesWithoutChoosing: Bool {
+  var writesWithoutChoosing: Bool {
     type != "csi" && !readOnly && (accessMode.isEmpty || accessMode == "single-node-writer")
   }
 
   /// Whether some node has the volume, and the scheduler admits only one writer on each such node.
-  fileprivate func isExclusiveEverywhere(_ state: StateReader) -> Bool {
+  func isExclusiveEverywhere(_ state: StateReader) -> Bool {
     guard let claim = VolumeClaim(self, index: 0), claim.isExclusive else { return false }
 
     let nodes = state.nodes.map(\.value.value).filter { $0.hostVolumes[claim.volume.text] != nil }

@@ -8,7 +8,7 @@ extension JobAdmission {
   ///
   /// A version that is already stored passes, so that its job can still be started, applied unchanged and reverted.
   func dataLossProblems(of job: Job, in state: StateReader) -> [String] {
-    let problems = job.ephemeralMountProblems
+    let problems = job.ephemeralMountProblems + job.canaryWriterProblems(in: state)
     guard !problems.isEmpty, let stored = state.job(job.key) else { return problems }
 
     // An earlier release may have stored the version with other defaults. Completing it fails only for an oversized job.

@@ -48,7 +48,8 @@ extension JobShape {
     switch group.volume {
     case .unused: return []
     case .reader: lines.append("read_only = true")
-    case .writer, .movable: break
+    case .writer, .movable:
+      if sharesVolumeWithCanary(group) { lines.append("access_mode = \"single-node-multi-writer\"") }
     case .singleWriter: lines.append("access_mode = \"single-node-single-writer\"")
     }
     return [block("volume \"data\"", lines)]

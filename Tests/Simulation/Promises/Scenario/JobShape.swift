@@ -139,7 +139,12 @@ extension JobShape {
 
   func allowsOverlap(in number: Int) -> Bool {
     kind == .service && (hasCanary || overlaps) && disk != .migrating && !requiresDisk
-      && group(number).volume != .singleWriter
+      && group(number).volume != .singleWriter && !sharesVolumeWithCanary(group(number))
+  }
+
+  /// Servers accept such a group only with `single-node-multi-writer`, which also rules out an overlap across nodes.
+  func sharesVolumeWithCanary(_ group: GroupShape) -> Bool {
+    kind == .service && hasCanary && (group.volume == .writer || group.volume == .movable)
   }
 
   /// Whether an allocation on a silent node must not get a replacement.

@@ -74,7 +74,12 @@ import Testing
     withCanary.taskGroups[0].update = UpdateStrategy()
     withCanary.taskGroups[0].update?.maxParallel = 1
     withCanary.taskGroups[0].update?.canary = 1
-    #expect(warns(withCanary) == isWarned)
+    withCanary.taskGroups[0].tasks[0].volumeMounts = [VolumeMount()]
+    withCanary.taskGroups[0].tasks[0].volumeMounts[0].volume = "data"
+    #expect(withCanary.canaryWriterProblems(in: cluster.reader).count == (isWarned ? 1 : 0))
+
+    withCanary.taskGroups[0].tasks[0].volumeMounts[0].readOnly = true
+    #expect(withCanary.canaryWriterProblems(in: cluster.reader).isEmpty)
 
     try cluster.run(job(count: 1))
     #expect(!warns(alone))

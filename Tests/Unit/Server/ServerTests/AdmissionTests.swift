@@ -12,6 +12,20 @@ import Testing
     "can't change the type": { $0.type = .batch },
     "namespace \"missing\" does not exist": { $0.namespace = "missing" },
     "region \"far\" is not known": { $0.region = "far" },
+    "its canary would write": { job in
+      var request = VolumeRequest()
+      request.name = "data"
+      request.type = "host"
+      request.source = "data"
+      var mount = VolumeMount()
+      mount.volume = "data"
+      mount.destination = "/data"
+
+      job.taskGroups[0].count = 1
+      job.taskGroups[0].update = .with { $0.canary = 1 }
+      job.taskGroups[0].volumes = ["data": request]
+      job.taskGroups[0].tasks[0].volumeMounts = [mount]
+    },
     "job_max_count": { $0.taskGroups[0].count = 50_001 },
   ]
 
