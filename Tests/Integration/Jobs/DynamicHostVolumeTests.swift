@@ -55,7 +55,8 @@ import Testing
       #expect(try await agent.succeeds("volume", "claim", "list").contains("user"))
 
       for (text, problem) in [
-        (specification, "with a volume of this name"), ("name = \"b\"", "plugin_id is missing"),
+        ("name = \"data\"\nplugin_id = \"mkdir\"", "exists with other settings"),
+        ("name = \"b\"", "plugin_id is missing"),
         ("name = \"b\"\nplugin_id = \"lvm\"", "without the plugin"),
         ("name = \"b\"\nplugin_id = \"../../../../../bin/true\"", "without the plugin"),
         ("name = \"b\"\nplugin_id = \"mkdir\"\nparameters {\n mode = \"rwx\"\n}", "parameter mode"),
@@ -104,7 +105,7 @@ import Testing
     }
   }
 
-  @Test func aTwinIsWarnedOfWhereAJobCouldMistakeIt() async throws {
+  @Test func aTwinNeedsItsNodeAndIsWarnedOfWhereAJobCouldMistakeIt() async throws {
     try await Scratch.with { scratch in
       let cluster = try await GrowingCluster(scratch)
       try await cluster.grow()
@@ -121,8 +122,15 @@ import Testing
       #expect(first.code == 0 && first.errors.isEmpty, "\(first)")
       #expect(try await !plan(sticky: false).contains("have a host volume"))
 
-      let second = try await submit("create", specification, to: server)
-      #expect(second.code == 0 && second.errors.contains("already in use"), "\(second)")
+      let (id, _, original) = try await volume("data", server)
+      let repeated = try await submit("create", specification, to: server)
+      #expect(repeated.output.contains("Found existing host volume data with ID \(id)"), "\(repeated)")
+      #expect(try await server.get("/v1/volumes?type=host").arrayValue?.count == 1)
+
+      let nodes = try await server.get("/v1/nodes").arrayValue ?? []
+      let other = try #require(nodes.first { $0["ID"] != original["NodeID"] }?["ID"]?.stringValue)
+      let second = try await submit("create", specification + "\nnode_id = \"\(other)\"", to: server)
+      #expect(second.code == 0 && second.output.contains("Created host volume"), "\(second)")
       #expect(try await plan(sticky: false).contains(warning))
       #expect(try await !plan(sticky: true).contains(warning))
 

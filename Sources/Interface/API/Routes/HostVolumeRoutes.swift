@@ -8,6 +8,9 @@ internal import State
 let hostVolumeRoutes: [Route] = [
   Route([.put, .post], "/v1/volume/host/create", .server, .hostVolume(.hostVolumeCreate)) { request, context in
     let specification: DynamicHostVolume = try request.hostVolume()
+    if let existing = try context.theServer().hostVolumes.existingHostVolume(like: specification) {
+      return try request.answer(existing)
+    }
     var volume: DynamicHostVolume = try await context.theServer().hostVolumes.createHostVolume(specification)
     // Nomad answers with a new volume as it was first stored, and its clients then wait for it to become ready.
     if specification.id.isNone { (volume.state, volume.modifyIndex) = (DynamicHostVolume.pending, volume.createIndex) }

@@ -95,6 +95,7 @@ public struct HostVolumeEndpoints: Subsystem {
       var volume: DynamicHostVolume = try Self.checked(specification, state)
       try state.requireQuota(for: volume, region: region)
       guard isNew else { return .noOperation }
+      if method == HostVolumeRPC.create { try Self.requireNoNamesake(of: specification, in: state) }
       do throws(HostVolumePlacement.Failure) {
         volume.nodeID = try HostVolumePlacement.node(for: volume, state: state, region: region)
       } catch {
@@ -161,7 +162,7 @@ public struct HostVolumeEndpoints: Subsystem {
     }
   }
 
-  private static func checked(_ specification: DynamicHostVolume, _ state: StateReader) throws(ServerError)
+  static func checked(_ specification: DynamicHostVolume, _ state: StateReader) throws(ServerError)
     -> DynamicHostVolume
   {
     var old: DynamicHostVolume? =

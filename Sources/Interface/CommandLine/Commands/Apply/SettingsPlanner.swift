@@ -113,7 +113,7 @@ struct SettingsPlanner {
     }
   }
 
-  /// Creating a host volume always makes a new, empty one, so one of that name must be found and kept.
+  /// Finds the volume that a file means, which is updated by its id.
   private func existing(_ volume: DynamicHostVolume) throws -> DynamicHostVolume? {
     let files = folder.hostVolumes.map(\.value).filter { $0.name == volume.name && $0.namespace == volume.namespace }
     let onOwnNodes = Set(files.map(\.nodeID))

@@ -20,26 +20,14 @@ extension Invocation {
       "/v1/volume/host/\(isRegistration ? "register" : "create")", body: request)
     guard let done = answer.volume else { throw CommandFailure("the agent's answer has no volume") }
 
-    // The warning comes first, because scripts take the last word of both streams for the id.
-    if volume.id.isNone { warnOfTwins(of: done) }
-    terminal.print("\(isRegistration ? "Registered" : "Created") host volume \(done.name) with ID \(done.id)")
+    // A volume that has just been created is answered as pending. Scripts take the last word for the id.
+    let existed = volume.id.isNone && done.state == DynamicHostVolume.ready
+    let verb = isRegistration ? "Registered" : existed ? "Found existing" : "Created"
+    terminal.print("\(verb) host volume \(done.name) with ID \(done.id)")
     if isRegistration || has("detach") { return }
     // The token may be allowed to create volumes and not to read them.
     let current: DynamicHostVolume? = try? client.get("/v1/volume/host/\(done.id)", namespace: done.namespace)
     terminal.print("\n" + details(of: current ?? done))
-  }
-
-  /// A file that is submitted twice makes a second volume, where a deploy script may mean the first.
-  private func warnOfTwins(of volume: DynamicHostVolume) {
-    // The token may be allowed to create volumes and not to list them.
-    let all: [DynamicHostVolume] = (try? hostVolumes(matching: volume.name, namespace: volume.namespace)) ?? []
-    let twins: [DynamicHostVolume] = all.filter { $0.name == volume.name && $0.id != volume.id }
-    guard !twins.isEmpty else { return }
-
-    let places: String = twins.map { "\($0.id.short) on node \($0.nodeID.short)" }.joined(separator: ", ")
-    terminal.printError(
-      "Warning: the name \"\(volume.name)\" was already in use: \(places). The new volume shares no data with that, and "
-        + "a job without sticky = true may get either. To change a volume, give its ID with -id")
   }
 
   /// `volume delete`.

@@ -86,7 +86,8 @@ let volumeCreate = Command(
   path: ["volume", "create"], arguments: "<file or ->", summary: "Create a volume and register it",
   details: """
     With the ID of a volume that exists, this updates it, and a higher capacity_min
-    expands it. Without an ID it makes a new, empty host volume, whatever its name.
+    expands it. Without an ID, a host volume of the same name is returned, or refused
+    if its settings differ. A second one of that name needs another node_id.
     """,
   flags: [hostVolumeIDFlag, .bool("detach", "Print only the ID of a host volume."), policyOverrideFlag, verboseFlag],
   completes: .files
