@@ -103,6 +103,29 @@ import Testing
     #expect(outcome.status == status, "\(outcome)")
   }
 
+  /// A job that has only waited for its volume has no data to lose.
+  @Test(arguments: [(true, false), (false, true), (false, false)])
+  func aVolumeThatAJobHasUsedIsNotCreatedAgain(isStable: Bool, hasAllocation: Bool) async throws {
+    let job = """
+      {"ID": "db", "Version": 0, "Stable": \(isStable),
+       "TaskGroups": [{"Name": "g", "Volumes": {"v": {"Type": "host", "Source": "data"}}}]}
+      """
+    let folder = try TemporaryFolder(files: [
+      "data.hcl": "type = \"host\"\nname = \"data\"\nplugin_id = \"mkdir\"", "db.json": #"{"Job": \#(job)}"#,
+    ])
+    let answers: [String: [FakeAgent.Answer]] = [
+      "GET /v1/namespace/default": ["{}"], "GET /v1/volumes": ["[]"], "GET /v1/job/db": [.init(job)],
+      "PUT /v1/job/db/plan": [#"{"Diff": {"Type": "Edited"}}"#],
+      "GET /v1/job/db/versions": [.init(#"{"Versions": [\#(job)]}"#)],
+      "GET /v1/job/db/allocations": [hasAllocation ? #"[{"TaskGroup": "g", "JobVersion": 0}]"# : "[]"],
+    ]
+    let (outcome, _) = try await FakeAgent.run(["apply", "-dry-run", folder.path], answers)
+
+    let isRefused = isStable || hasAllocation
+    #expect(outcome.errors.contains("no longer exists") == isRefused, "\(outcome)")
+    #expect(outcome.output.contains("Host Volume") != isRefused, "\(outcome)")
+  }
+
   /// The volume was created on node 1 and is on node 3. Each number is the node of one file.
   @Test(arguments: [([2], true), ([1], false), ([3], false), ([2, 3], false)] as [([Int], Bool)])
   func aVolumeThatHasMovedOnGetsNoEmptyTwin(nodes: [Int], isRefused: Bool) async throws {

@@ -28,6 +28,15 @@ struct ApplyPlan {
       if waits, !pool.isEmpty { try planner.require(.nodePool, pool) }
       return try PlannedJob(entry, invocation, waitsForSettings: waits)
     }
+
+    let newVolumeFiles = Set(volumes.filter { $0.difference.kind == .added }.map(\.path))
+    for entry in folder.hostVolumes where newVolumeFiles.contains(entry.path) {
+      do {
+        for job in planned { try job.requireNoEarlierData(in: entry.value) }
+      } catch let failure as CommandFailure {
+        problems.add(failure, in: entry.path)
+      }
+    }
     try problems.throwIfAny()
 
     jobs = try PlannedJob.inDependencyOrder(planned)

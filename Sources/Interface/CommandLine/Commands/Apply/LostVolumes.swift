@@ -1,0 +1,44 @@
+internal import Codec
+internal import Model
+
+/// A deleted volume leaves no record. That a job has run with a volume of its name shows that the volume is not new.
+extension PlannedJob {
+  /// Refuses to create an empty volume in the place of one that this job has written to.
+  func requireNoEarlierData(in volume: DynamicHostVolume) throws {
+    guard let current, job.identity.namespace == volume.namespace, volume.hostPath.isEmpty else { return }
+    guard !job.writers(of: volume).isEmpty, !current.writers(of: volume).isEmpty else { return }
+
+    // Beside other volumes of its name, this one is for a further replica.
+    let namesakes = try invocation.hostVolumes(matching: volume.name, namespace: volume.namespace)
+    guard !namesakes.contains(where: { $0.name == volume.name }), try hasRun(with: volume) else { return }
+
+    throw CommandFailure(
+      "job \"\(job.id)\" has run with host volume \"\(volume.name)\", which no longer exists, and would start on an empty "
+        + "one. To restore a backup, stop the job, and run `serai volume create` with this file and `serai volume import`. "
+        + "To start empty, run only `serai volume create`. Then apply again")
+  }
+
+  private func hasRun(with volume: DynamicHostVolume) throws -> Bool {
+    let path = "/v1/job/\(job.id.pathEncoded)"
+    let history: JobVersionsResponse = try invocation.client.get(path + "/versions")
+    let allocations: [AllocationListStub] = try invocation.client.get(path + "/allocations")
+
+    return history.versions.contains { version in
+      let groups = version.writers(of: volume)
+
+      // Allocations are collected after a while, but a version stays stable.
+      if version.stable == true, !groups.isEmpty { return true }
+      return allocations.contains { $0.jobVersion == version.version && groups.contains($0.taskGroup) }
+    }
+  }
+}
+
+extension Job {
+  /// The names of the groups whose instances write to the volume.
+  fileprivate func writers(of volume: DynamicHostVolume) -> [String] {
+    taskGroups.filter { group in
+      group.count != 0
+        && group.volumes.values.contains { $0.type != "csi" && !$0.onlyReads && $0.source == volume.name }
+    }.map(\.name)
+  }
+}
