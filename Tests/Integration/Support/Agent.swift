@@ -172,7 +172,7 @@ final class Agent: Sendable {
 
   /// Starts the process.
   func launch() throws {
-    // Nomad and older releases refuse this option.
+    // Nomad refuses this option.
     if otherProgram.withLock({ $0 != nil }) {
       let text = try Files.readText("\(scratch.folder)/\(label).hcl")
       try scratch.write("\(label).hcl", text.replacing(Self.withoutCopies, with: ""))

@@ -49,6 +49,77 @@ struct MixedClusterTests {
     }
   }
 
+  /// The refused side waits for longer than a node may be silent, and is then upgraded.
+  @Test(arguments: [false, true]) func aPeerBeforeTheReleaseIsRefusedAndLosesNoTask(isClientFirst: Bool) async throws {
+    try await Scratch.with { scratch in
+      let tooOld = try await programBeforeTheRelease(scratch)
+      let timing = "min_heartbeat_ttl = \"4s\"\nheartbeat_grace = \"8s\"\nfailover_heartbeat_ttl = \"10s\""
+      let server = try Agent(scratch, .server, label: "server", serverSettings: timing)
+      let client = try Agent(scratch, .clientOf([server]), label: "client")
+      for agent in [server, client] {
+        agent.use(program: tooOld)
+        try await agent.start()
+      }
+      try await server.submit("steady", shellJob("steady", script: "exec sleep 1000"))
+      let steady = try await server.allocation(of: "steady", being: "running")
+      func nodeStatus() async throws -> JSONValue? { try await server.get("/v1/nodes").arrayValue?.first?["Status"] }
+
+      let (first, last) = isClientFirst ? (client, server) : (server, client)
+      first.use(program: nil)
+      try await first.terminate()
+      try first.launch()
+      try await until("the client's log has the upgrade step", orSay: { client.logText }) {
+        client.logText.contains("runs Serai 0.0.0, but")
+      }
+      try await Task.sleep(for: .seconds(25))
+      #expect(try await nodeStatus() == "initializing")
+
+      last.use(program: nil)
+      try await last.restart()
+      try await until("the node is ready") { try await nodeStatus() == "ready" }
+      let all = try await server.allocations(of: "steady")
+      #expect(all.map(\.id) == [steady.id] && all.first?.status == "running" && all.first?.task.restarts == 0)
+    }
+  }
+
+  @Test func serversBeforeTheReleaseAreCutOffUntilTheyAreUpgraded() async throws {
+    try await Scratch.with { scratch in
+      let tooOld = try await programBeforeTheRelease(scratch)
+      let group = try ServerGroup(scratch, 3)
+      for server in group.servers { server.use(program: tooOld) }
+      try await group.start()
+
+      let (first, last) = (group.servers[0], group.servers[2])
+      for server in group.servers.prefix(2) {
+        server.use(program: nil)
+        try await server.terminate()
+        try server.launch()
+        try await until("its log has the upgrade step") { server.logText.contains("runs Serai 0.0.0, but") }
+      }
+      try await until("the upgraded servers take a write", orSay: { group.logs }) {
+        (try? await first.make(namespace: "new")) != nil
+      }
+      try await until("the old server has no leader") { try await last.request(.get, "/v1/agent/health").status != .ok }
+      #expect(try await !last.ownNamespaces().contains("new"))
+
+      last.use(program: nil)
+      try await last.restart()
+      try await group.expectAgreement(on: ["namespaces"])
+    }
+  }
+
+  /// Returns a copy of the release's program that calls itself 0.0.0.
+  private func programBeforeTheRelease(_ scratch: Scratch) async throws -> String {
+    let released = try #require(releasedPrograms)
+    try await scratch.shell(
+      #"""
+      mkdir old; ln -s \#(released)/serai-* old
+      version=$(\#(released)/serai version | sed -n 's/^Serai v//p')
+      perl -0777 -pe "s/\Q$version\E\0/0.0.0\0/g" \#(released)/serai >old/serai; chmod 755 old/serai
+      """#)
+    return scratch.folder + "/old/serai"
+  }
+
   private func write(_ round: Int, through group: ServerGroup, _ client: Agent) async throws {
     for server in group.servers {
       try await server.make(namespace: "n\(round)-\(server.label)")

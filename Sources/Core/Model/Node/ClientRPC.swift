@@ -321,7 +321,7 @@ public struct NodeUpdateStatusRequest: Record {
   public var nodeID: Identifier = .none
   /// Its secret; a call with another one is refused.
   public var secretID: Identifier = .none
-  /// `ready`; `initializing` while the server is too old; `down` when the agent leaves for good.
+  /// `ready`, or `down` when the agent leaves for good.
   public var status: NodeStatus = .ready
 
   /// Every field at its default: zero, empty or absent.

@@ -43,6 +43,20 @@ package actor ServerLink {
     }
   }
 
+  /// A `NodeUpdateStatusRequest` that makes the node `initializing`, so that it gets nothing new and loses nothing. That record
+  /// cannot say so: the binary format leaves out an enum's first case, and the server then reads `ready`.
+  private struct HoldingHeartbeat: Record {
+    var nodeID: Identifier = .none
+    var secretID: Identifier = .none
+    var status: String = ""
+
+    mutating func visit<V: FieldVisitor>(_ v: inout V) {
+      v.field(1, "NodeID", &nodeID)
+      v.field(2, "SecretID", &secretID)
+      v.field(3, "Status", &status)
+    }
+  }
+
   private struct OutdatedServer: Error {
     let refusal: String
   }
@@ -338,9 +352,11 @@ package actor ServerLink {
     guard let refusal = SeraiVersion.refusal(of: "server \(address)", running: version) else { return }
     outdated.insert(address)
 
-    // A node that is `initializing` gets nothing new and loses nothing. If this heartbeat fails, the next attempt repeats it.
-    let beat = NodeUpdateStatusRequest(nodeID: identity.id, secretID: identity.secretID, status: .initializing)
-    _ = try? await send(beat, over: connection)
+    // If this heartbeat fails, the next attempt repeats it.
+    var hold = HoldingHeartbeat()
+    (hold.nodeID, hold.secretID) = credentials
+    hold.status = NodeStatus.initializing.rawValue
+    _ = try? await connection.call(method: ClientRPC.updateStatus, body: Binary.encode(hold), timeout: Self.callTimeout)
     throw OutdatedServer(refusal: refusal)
   }
 

@@ -34,6 +34,8 @@ import Testing
   /// Runs the job "db", whose only allocation fails and keeps its disk.
   private func keepDisk(_ cluster: inout Cluster) throws {
     try cluster.run(job("db", isSticky: true))
+    try decideDisks(&cluster)
+    let order = try #require(cluster.running("db").first?.diskOrder)
 
     var task = TaskState()
     task.startedAt = cluster.now
@@ -41,6 +43,8 @@ import Testing
     update.id = try #require(cluster.running("db").first).id
     update.clientStatus = .failed
     update.taskStates = ["main": task]
+    update.condition = AllocationCondition()
+    update.condition?.disk = DiskProgress(.inUse, of: order)
     var updates = AllocationClientUpdates()
     updates.updates = [update]
     try cluster.apply(.allocationClientUpdates(updates))

@@ -137,6 +137,7 @@ import Testing
     try web.cluster.add(node)
     try web.settle()
     try web.run(job("b"))
+    try web.prepare()
     try web.cluster.setDeployment(of: "web", .failed)
     #expect(web.releases == ["b"])
 

@@ -425,6 +425,9 @@ func expectDerivedDataIsRight(_ state: State, _ comment: Comment) {
     var workload = Workload(seed: 4_711)
     var cluster = Cluster()
     for _ in 0..<400 { _ = try? cluster.apply(workload.entry(cluster.state.reader)) }
+
+    // Formats up to 4 are applied alike, and the digest was taken with the first.
+    cluster.state.reader.logFormat = 1
     #expect(cluster.state.digest == 8_163_934_983_622_838_034)
   }
 

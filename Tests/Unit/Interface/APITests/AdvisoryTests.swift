@@ -23,6 +23,15 @@ import Testing
       }
       var list = NodeVariablesRequest()
       (list.nodeID, list.secretID, list.namespace, list.isPrefix) = (api.node.id, api.node.secretID, "prod", true)
+      await #expect(throws: ServerError.self) { [list] in try await api.test.server.nodeQueries.variables(list) }
+
+      let allocation = try api.allocation
+      var reader = VariableReader()
+      reader.namespace = "prod"
+      reader.jobID = "payroll"
+      reader.group = allocation.groupName
+      reader.task = try #require(allocation.group?.tasks.first).name
+      list.reader = reader
       #expect(try await api.test.server.nodeQueries.variables(list).list.map(\.path) == ["nomad/jobs/payroll"])
 
       for (job, status) in [("pay", 403), ("payroll2", 403), ("payroll", 200), ("other", 403)] {

@@ -28,6 +28,7 @@ import Testing
         + "MultiregionOverridden.meta MultiregionRegion.count MultiregionRegion.datacenters MultiregionRegion.nodePool "
         + "MultiregionRegion.meta", "read through Job.regional and Job.withoutRegionalValues"
     ),
+    ("TaskCSIPluginConfig.type", "read through isController and isNode"),
     ("PeriodicConfig.enabled", "read through Job.isPeriodic"),
     ("MigrateStrategy.overlap", "read through Job.allowsOverlap"),
     ("EphemeralDisk.required", "read through TaskGroup.requiresData"),

@@ -148,7 +148,7 @@ import Transport
     let all = try await next()
     #expect(all.isComplete)
     #expect(all.allocations.map(\.jobID) == ["first"])
-    #expect(all.allocations.first?.job?.taskGroups.first?.name == "web")
+    #expect(all.jobs.first?.job.taskGroups.first?.name == "web")
     try await server.run(makeJob("second"))
     let change = try await next()
     #expect(!change.isComplete)
