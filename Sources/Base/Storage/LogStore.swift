@@ -63,14 +63,11 @@ public struct LogStore: ~Copyable, Sendable {
     let connection = try Connection.open(path, mode: .readWriteCreate, identity: .log)
     let saveState = try connection.prepare("INSERT OR REPLACE INTO state(name, checksum, bytes) VALUES(?1, ?2, ?3)")
     var known = try Self.load(connection)
-    let isOld = try connection.integer("PRAGMA user_version") == 1
     let truncation = try Self.position("truncating", connection)
-    let clearing = try Self.state("clearing", connection)
-    let isCleared = isOld || clearing != nil
-    var segments = try SegmentLog(
+    let isCleared = try Self.state("clearing", connection) != nil
+    let segments = try SegmentLog(
       folder: path + "-entries", after: known.compacted, endingAt: truncation, segmentBytes: preallocateBytes,
       isCleared: isCleared)
-    if isOld { try migrateEntries(from: connection, to: &segments) }
     if isCleared || truncation != nil { try connection.execute(forgetRemoval) }
     if let reached = try Self.position("reached", connection), segments.last.index < reached.index {
       throw .corrupt(
@@ -116,6 +113,7 @@ public struct LogStore: ~Copyable, Sendable {
   }
 
   private mutating func saveRow(_ name: String, _ bytes: [UInt8]) throws(StorageError) {
+    assert(isInTransaction, "only `commit` ends the SQLite transaction that this begins")
     if !waiting.isStateChanged {
       try connection.execute("BEGIN IMMEDIATE")
       waiting.isStateChanged = true
@@ -265,6 +263,7 @@ public struct LogStore: ~Copyable, Sendable {
     if index == last.index { return last }
     if let first = waiting.records.first, index >= first.index, index <= last.index {
       let record = waiting.records[Int(index - first.index)]
+      assert(record.index == index, "waiting entries have no gaps")
       return LogPosition(index: index, term: record.term)
     }
     guard index <= last.index, let record = try entries(from: index, maximumCount: 1).first, record.index == index
@@ -280,6 +279,7 @@ public struct LogStore: ~Copyable, Sendable {
 
   /// Opens a transaction around the following calls, until `commit` or `rollback`.
   public mutating func begin() throws(StorageError) {
+    assert(!isInTransaction, "transactions do not nest")
     if isRemovalNoted { try forgetRemovals() }
     isInTransaction = true
   }
@@ -292,6 +292,9 @@ public struct LogStore: ~Copyable, Sendable {
   /// Makes everything since `begin` durable. When it throws, no entry of it is kept and `rollback` must be called; term
   /// and vote may be kept, which is no promise to anybody.
   public mutating func commit() throws(StorageError) {
+    assert(compacted.index <= last.index, "the log cannot end before it begins")
+    assert(
+      waiting.records.isEmpty || waiting.records.last?.index == last.index, "waiting entries are the end of the log")
     if waiting.isStateChanged {
       try connection.execute("COMMIT")
       waiting.isStateChanged = false
@@ -344,31 +347,3 @@ public struct LogStore: ~Copyable, Sendable {
 
 /// What was to be removed is removed.
 private let forgetRemoval = "DELETE FROM state WHERE name IN ('truncating', 'clearing')"
-
-/// Takes over the entries of a log that an earlier version kept in SQLite as a whole. Interrupted, it begins anew.
-private func migrateEntries(
-  from connection: borrowing Connection, to segments: inout SegmentLog
-) throws(StorageError) {
-  var select = try connection.prepare("SELECT position, term, kind, checksum, bytes FROM entries ORDER BY position")
-  var (batch, bytes) = ([LogRecord](), 0)
-  while try select.step() {
-    let record = LogRecord(
-      index: select.unsigned(0), term: select.unsigned(1), kind: UInt8(truncatingIfNeeded: select.integer(2)),
-      bytes: select.bytes(4))
-    guard record.checksum == select.unsigned(3) else {
-      throw .corrupt("read log entries", connection.path, "entry \(record.index) has the wrong checksum")
-    }
-    guard record.index == (batch.last?.index ?? segments.last.index) + 1 else {
-      throw .corrupt("read log entries", connection.path, "an entry before \(record.index) is missing")
-    }
-    batch.append(record)
-    bytes += record.bytes.count
-    if bytes >= 1 << 20 {
-      try segments.append(batch)
-      (batch, bytes) = ([], 0)
-    }
-  }
-  select.reset()
-  try segments.append(batch)
-  try connection.execute("BEGIN IMMEDIATE; DROP TABLE entries; PRAGMA user_version=2; COMMIT")
-}
