@@ -106,7 +106,7 @@ import Testing
       request: "PUT /v1/job/hello/scale?namespace=default",
       body: [
         "Count": 3, "Target": ["Job": "hello", "Group": "example"], "Message": "why", "Error": false, "Meta": .null,
-        "PolicyOverride": false, "EnforceIndex": true, "JobModifyIndex": 9,
+        "PolicyOverride": false, "JobModifyIndex": 9,
       ]),
     Case(
       arguments: ["job", "tag", "apply", "-name", "golden", "-version", "3", "-description", "d", "hello"],

@@ -28,12 +28,8 @@ import Testing
         + "MultiregionOverridden.meta MultiregionRegion.count MultiregionRegion.datacenters MultiregionRegion.nodePool "
         + "MultiregionRegion.meta", "read through Job.regional and Job.withoutRegionalValues"
     ),
-<<<<<<< HEAD
     ("TaskCSIPluginConfig.type", "read through isController and isNode"),
-    ("PeriodicConfig.enabled", "read through Job.isPeriodic"),
-=======
     ("PeriodicConfig.enabled PeriodicConfig.specs", "read through Job.isPeriodic and PeriodicConfig.schedule"),
->>>>>>> main
     ("MigrateStrategy.overlap", "read through Job.allowsOverlap"),
     ("EphemeralDisk.required", "read through TaskGroup.requiresData"),
     ("Checkpoint.attempts", "read through CheckpointRule.attempts"),
