@@ -391,13 +391,13 @@ public struct NodeHeartbeatResponse: Record {
     v.field(3, "Servers", &servers)
     v.field(4, "Status", &status)
     v.field(5, "CheckInterval", &checkInterval)
-    v.field(165, "Pass", &pass)
     v.field(60, "EnforcesACLs", &enforcesACLs)
-    v.field(160, "HasOpenAPI", &hasOpenAPI)
     v.field(145, "IsIneligible", &isIneligible)
     v.field(150, "AgreesOnImages", &agreesOnImages)
     v.field(151, "RollsOutTemplates", &rollsOutTemplates)
     v.field(152, "ServerVersion", &serverVersion)
+    v.field(160, "HasOpenAPI", &hasOpenAPI)
+    v.field(165, "Pass", &pass)
     v.field(170, "ClusterID", &clusterID)
   }
 }
