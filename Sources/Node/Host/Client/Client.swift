@@ -103,6 +103,7 @@ public actor Client {
     }
   ) async throws(ClientError) {
     try await ensureDirectories()
+    await Migration.run(configuration, store: store, log: log)
     identity = try await loadIdentity()
     let epoch: UInt32 = await ReportEpoch.next(in: store, log: log)
     updates.begin(epoch: epoch)
@@ -136,6 +137,7 @@ public actor Client {
     serversAreReached(false)
     await servers.start()
     chores = [
+      Task { [configuration] in await OldSnapshotStores.remove(stateDirectory: configuration.stateDirectory) },
       chore(after: .zero) { await $0.reconcileNetworks() },
       chore(after: .zero) { await $0.collectImages() },
       chore(after: .zero) { client in

@@ -29,7 +29,7 @@ import Testing
         + "MultiregionRegion.meta", "read through Job.regional and Job.withoutRegionalValues"
     ),
     ("TaskCSIPluginConfig.type", "read through isController and isNode"),
-    ("PeriodicConfig.enabled", "read through Job.isPeriodic"),
+    ("PeriodicConfig.enabled PeriodicConfig.specs", "read through Job.isPeriodic and PeriodicConfig.schedule"),
     ("MigrateStrategy.overlap", "read through Job.allowsOverlap"),
     ("EphemeralDisk.required", "read through TaskGroup.requiresData"),
     ("Checkpoint.attempts", "read through CheckpointRule.attempts"),

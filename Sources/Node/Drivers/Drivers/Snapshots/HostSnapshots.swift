@@ -170,6 +170,8 @@ final class HostSnapshots: Sendable {
 
     upkeep.submit { [self] in
       var opened: [String: StoredSnapshot] = [:]
+
+      // While a record cannot be read, `StoredSnapshot.removeIfUnused` removes nothing.
       for (id, sandbox) in (try? RecordedTasks.sandboxes(in: runtimeDirectory)) ?? [:] {
         for files in sandbox.snapshots where opened[files] == nil {
           opened[files] = try? StoredSnapshot(at: Files.parent(of: files))
@@ -203,7 +205,7 @@ final class HostSnapshots: Sendable {
         (try? FileStatus.of(source).mountID) == mountID
       else { return nil }
 
-      // Through a symbolic link, or a hard link of release 0.4, it could be a file of the host.
+      // Through a symbolic or hard link, it could be a file of the host.
       let copy: String = "\(snapshot.files.realPath)/\(relative)"
       return copy.realPath == copy && (try? FileStatus.of(copy).links) == 1 ? copy : nil
     }

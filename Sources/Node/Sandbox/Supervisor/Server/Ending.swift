@@ -91,8 +91,10 @@ extension SupervisorServer {
   }
 
   private func finish(_ task: SupervisedTask, _ status: WaitStatus?) {
+    assert(task.status.state == .running, "a task is finished once, after its first process has ended")
     forgetLogs(of: task)
     keptUsageFiles -= task.usageFiles?.count ?? 0
+    assert(keptUsageFiles >= 0, "the usage files of each task are counted once")
     task.usageFiles = nil
     unwatchMemory(of: task)
     if let failure = task.failure {
@@ -151,12 +153,14 @@ extension SupervisorServer {
 
   /// Takes over the tasks that an earlier supervisor, or this process before an upgrade, has written down.
   func adoptTasks() throws(SystemError) {
+    assert(tasks.isEmpty, "adoption comes before any start, because it kills the groups that no record names")
     let isSameBoot = try runtime.noteBoot()
     let hasEndedInOrder: Bool = try runtime.end.takeOrderlyEnd(isSameBoot: isSameBoot)
     for id in try runtime.taskIDs() {
       let directory = runtime.task(id)
-      guard let record = directory.readRecord(), record.spec.id == id, record.pid > 0 else {
-        // A crash before the first record: the child, if there was one, has not got its go and ends.
+      guard let record = try? directory.readRecord(), record.spec.id == id else {
+        // After a crash before the first record, the child has not got its go and ends by itself. The task of a damaged record
+        // is killed below, with the other groups that nobody knows.
         log("task \(id): it has no readable record, and is not adopted")
         directory.discard()
         continue
@@ -182,15 +186,6 @@ extension SupervisorServer {
       let group = "\(cgroupName)/task/\(name)"
       if !known.contains(group) { removeLater(group) }
     }
-  }
-
-  /// Up to release 0.4 a spare's group was renamed on cgroup v1, and a full disk or a crash could keep that out of the record.
-  private func recordRenamedGroup(of task: SupervisedTask) {
-    let renamed = group(of: task.record.spec)
-    guard renamed != task.record.cgroup, (try? cgroups.processes(renamed))?.isEmpty == false else { return }
-
-    task.record.cgroup = renamed
-    logFailure(of: "task \(task.id): record its cgroup") { try task.directory.write(task.record) }
   }
 
   private func resumeLogs(of task: SupervisedTask) {
