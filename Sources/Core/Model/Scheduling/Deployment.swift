@@ -43,7 +43,7 @@ public struct Deployment: Record {
   public var precedingVersion: UInt64?
   /// What was wrong at the moment when it failed. It outlives the allocations, and holds nothing of their logs.
   public var failures: [DeploymentFailure] = []
-  /// Why it failed. Decisions read `endCause`.
+  /// Why it failed; nil says no more than `failed`. Decisions read `endCause`.
   public var failureCause: EndCause?
   /// The version that its job was rolled back to, stored with `failureCause`. Decisions read `rollbackTarget`.
   public var rollbackVersion: UInt64?

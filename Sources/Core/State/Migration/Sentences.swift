@@ -34,8 +34,10 @@ extension Deployment {
     rollbackVersion = StatusText.rollbackTarget(ofDeployment: statusDescription)
     if statusDescription.hasPrefix(StatusText.preparationFailure) {
       failureCause = .preparationFailed
-    } else {
-      failureCause = statusDescription.hasPrefix(StatusText.progressDeadline) ? .timedOut : .failed
+    } else if statusDescription.hasPrefix(StatusText.progressDeadline) {
+      failureCause = .timedOut
+    } else if rollbackVersion != nil {
+      failureCause = .failed
     }
   }
 }
