@@ -26,9 +26,11 @@ MOST_USERS_OF_A_HELPER: int = 6
 MAKEFILES: list[str] = ["Makefile", "*.mk"]
 WEB_UI: list[str] = ["Sources/Interface/WebUI/app/*"]
 
-# Test targets and suites that read files without spelling out their paths.
+# Test targets and suites that depend on files without spelling out their paths.
 READERS: dict[str, list[str]] = {
     "DocumentationTests": ["*.md", "docs/*", *MAKEFILES],
+    # Only the samples of released data reach the code that converts it.
+    "IntegrationTests.ReleasedDataTests": [f"Sources/*/{module}/Migration/*" for module in ("State", "Client", "Supervisor")],
     "IntegrationTests.ShellBlockTests": ["README.md", "docs/*.md"],
     "SupervisorTests": ["Tests/Isolation/Probes/*"],
 }

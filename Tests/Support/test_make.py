@@ -231,6 +231,7 @@ class CheckTests(FolderTest):
         "DocumentationTests.LinkTests": "",
         "IntegrationTests.JobTests": "Registry.start()",
         "IntegrationTests.PageTests": 'read("docs/page.md")',
+        "IntegrationTests.ReleasedDataTests": "",
     }
 
     def setUp(self) -> None:
@@ -275,6 +276,7 @@ class CheckTests(FolderTest):
             "LICENSE": set(),
             "Sources/High/Old.swift": {"TopTests"},
             "Sources/Low/New.swift": {"QuickTests", "TopTests"},
+            "Sources/High/State/Migration/Formats.swift": {"TopTests", "ReleasedDataTests"},
             "CShims/shared.h": {"QuickTests", "TopTests"},
             "Tests/LowTests/SearchTests.swift": {"QuickTests", "SearchTests"},
             "Tests/IntegrationTests/JobTests.swift": {"JobTests"},

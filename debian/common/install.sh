@@ -60,7 +60,7 @@ for program in $programs; do
   # Renamed into place: a running agent may start any of them at any time.
   install -m 755 "$from/$program" "$libexec/.$program.new"
   mv -f "$libexec/.$program.new" "$libexec/$program"
-  # Earlier releases had the programs here. Their running agents, and users' units, still use these paths.
+  # Users' units may name these paths, and the CNI plugins' links do.
   ln -sfn "../../libexec/serai/$program" "$lib/$program"
 done
 ln -sfn ../libexec/serai/serai "$link"

@@ -2,7 +2,7 @@
 /// pre-release and optional build metadata, with an optional leading `v`.
 ///
 /// The grammar and the order are those of the Go library `hashicorp/go-version` (its README is the source), because
-/// users' constraints were written against it; `Tests/Unit/Core/SchedulerTests/VersionOracleTests.swift` compares the two.
+/// users' constraints were written against it.
 struct Version: Hashable, Sendable {
   /// The dotted numbers, at least three: missing ones are zero (`1.4` is `1.4.0`).
   let segments: [Int64]

@@ -5,7 +5,7 @@ public import Linux
 ///
 /// A filter hands their calls for raw and packet sockets, and for nodes of the devices that they may open, to one process of the
 /// node, `serai-sockets`. If the caller holds the capability, it makes the socket in the caller's network, or the node where the
-/// caller could create a file. It runs only while such tasks do, and outlives the supervisor. Its code is in `../Broker`.
+/// caller could create a file. It runs only while such tasks do, and outlives the supervisor. Its code is `CCallBroker`.
 public final class CallBroker {
   private var control: OpenFile?
 
