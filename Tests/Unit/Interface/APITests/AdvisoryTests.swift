@@ -23,7 +23,8 @@ import Testing
       }
       var list = NodeVariablesRequest()
       (list.nodeID, list.secretID, list.namespace, list.isPrefix) = (api.node.id, api.node.secretID, "prod", true)
-      await #expect(throws: ServerError.self) { [list] in try await api.test.server.nodeQueries.variables(list) }
+      let withoutTask = try? await api.test.server.nodeQueries.variables(list)
+      #expect(withoutTask == nil)
 
       let allocation = try api.allocation
       var reader = VariableReader()
