@@ -283,7 +283,10 @@ let modules: [Target] = [
     ]),
   module(
     "Node/Host/ServerConnection",
-    ["Async", "ClientConfig", "ClusterTrust", "Codec", "Linux", "Log", "Model", "Storage", "Transport", "Workload"]),
+    [
+      "Async", "ClientConfig", "ClusterTrust", "Codec", "Linux", "Log", "Model", "Net", "Storage", "Transport",
+      "Workload",
+    ]),
   module(
     "Node/Host/Fingerprint",
     [

@@ -1,12 +1,14 @@
 internal import BaseEncoding
 public import Codec
+internal import Digests
 internal import TLS
 public import Transport
 
 /// What a machine needs to join a cluster: where the servers are, how to verify them, and the proof that it may.
 ///
-/// Its text is `serai1.<fields>.<code>`. Anybody can read the fields, and only a server can make or check the code. So servers
-/// store no tokens, and one can be made before the cluster has a leader.
+/// Its text is `serai1.<fields>.<code>.<checksum>`. Anybody can read the fields, and only a server can make or check the code.
+/// So servers store no tokens, and one can be made before the cluster has a leader. The checksum shows a typing error before the
+/// token replaces a node's pass.
 public struct JoinToken: Sendable {
   /// What a token admits.
   public enum Role: UInt8, Sendable {
@@ -83,6 +85,7 @@ public struct JoinToken: Sendable {
 
   private static let prefix: Substring = "serai1"
   private static let codeBytes: Int = 32
+  private static let checksumBytes: Int = 6
 
   /// What it admits.
   public let role: Role
@@ -109,7 +112,8 @@ public struct JoinToken: Sendable {
   /// Nil for a text that is not a whole join token. White space is ignored, because terminals and mail break long lines.
   public init?(_ text: String) {
     let parts = text.filter { !$0.isWhitespace }.split(separator: ".")
-    guard parts.count == 3, parts[0] == Self.prefix,
+    guard parts.count == 4, parts[0] == Self.prefix,
+      parts[3] == Self.checksum(of: parts.dropLast().joined(separator: ".")),
       let encodedFields = try? Base64.decode(parts[1].utf8, .url, padded: false),
       let code = try? Base64.decode(parts[2].utf8, .url, padded: false), code.count == Self.codeBytes,
       let fields = try? Binary.decode(Fields.self, fromPeer: encodedFields),
@@ -128,7 +132,14 @@ public struct JoinToken: Sendable {
   /// The token as it is pasted and stored. It is a secret.
   public var text: String {
     let parts = [encodedFields, code].map { Base64.text($0, .url, padded: false) }
-    return "\(Self.prefix).\(parts[0]).\(parts[1])"
+    let body = "\(Self.prefix).\(parts[0]).\(parts[1])"
+    return "\(body).\(Self.checksum(of: body))"
+  }
+
+  /// Empty without GnuTLS, where no token can be used.
+  static func checksum(of body: String) -> String {
+    let digest = (try? Digest.of(Array(body.utf8), .sha256)) ?? []
+    return Base64.text(Array(digest.prefix(checksumBytes)), .url, padded: false)
   }
 
   /// Whether `ca` has made the token and, if it is a pass, for the node with this secret.

@@ -238,9 +238,11 @@ public final class Membership: Sendable {
 
   private func remember() {
     let isGone = hasLeft.load(ordering: .sequentiallyConsistent)
-    let others = members.dropFirst().filter { $0.status != .left }.map(\.address.description)
+    let others = members.dropFirst().filter { $0.status != .left }
+    let peers = others.map { ServerMember($0) }.filter { $0.region == configuration.region }
     // Whoever says goodbye keeps the addresses that it knew, for `rejoin_after_leave`.
-    let file = KnownServersFile(addresses: others, hasLeft: isGone)
+    let file = KnownServersFile(
+      addresses: others.map(\.address.description), hasLeft: isGone, rpcAddresses: peers.map(\.rpcAddress))
     disk.write("\(configuration.folder)/\(KnownServersFile.name)", JSON.encode(file))
   }
 }

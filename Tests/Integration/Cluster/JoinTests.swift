@@ -62,9 +62,50 @@ import Testing
       // The worker's token named only the first server, and its pass names all.
       try await worker.start()
       try await worker.waitForLog(" registered")
+      let later = try #require(try await first.setup("token", "-client").joinTokens.first)
       try await first.stop()
       try await worker.start()
       try await worker.waitForLog(" registered")
+
+      // So does a token that was made once they had met.
+      try await worker.join(later)
+      try await worker.waitForLog(" registered")
+    }
+  }
+
+  @Test func aMovedClientStaysAlthoughItsFileNamesTheOldServer() async throws {
+    try await withMachines(3) { _, machines in
+      let (old, new, worker) = (machines[0], machines[1], machines[2])
+      try worker.configure(client(of: old))
+      for server in [old, new] {
+        let token = try #require(try await server.setup("found", "-servers", "1").joinTokens.first)
+        try await server.start()
+        try await worker.join(token)
+        try await worker.waitForLog(" registered: server=\(server.address):")
+      }
+
+      try await worker.start()
+      try await worker.waitForLog(" registered: server=\(new.address):")
+    }
+  }
+
+  /// The cluster may be an empty one, into which the machine's own is about to be restored.
+  @Test func aJoiningServersNodeRemembersItsCluster() async throws {
+    try await withMachines(2) { _, machines in
+      let (first, second) = (machines[0], machines[1])
+      let memory = second.dataFolder + "/client/cluster-id"
+      _ = try await second.setup("found", "-servers", "1")
+      try await second.start()
+      try await until("the node has stored its cluster's id") { Files.exists(memory) }
+      try await second.stop()
+      try Files.removeTree(second.dataFolder + "/server")
+      try Files.removeTree(second.configurationFolder)
+
+      let token = try #require(try await first.setup("found").joinTokens.first)
+      try await first.start()
+      let joined = try await second.setup("join", token)
+      #expect(joined.code == 0 && joined.output.contains("delete \(memory)"), "\(joined)")
+      #expect(Files.exists(memory))
     }
   }
 

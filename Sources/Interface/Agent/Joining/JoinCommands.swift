@@ -107,7 +107,8 @@ public enum JoinCommands {
       let text = argument == "-" ? try standardInput() : argument
       guard let token = JoinToken(text), token.role != .pass else {
         throw ConfigurationError(
-          "this is not a whole join token: copy the line that `serai setup token` prints on a server")
+          "this is not a whole join token, or it is mistyped: copy the line that `serai setup token` prints on a server"
+        )
       }
       let fields = token.fields
       if let expiry = fields.expiry, expiry.nanoseconds < Clock.realtimeNanoseconds {
@@ -131,13 +132,20 @@ public enum JoinCommands {
 
       let (settings, report) = try machine.configure(file)
       let folder = machine.clientFolder(settings)
+      let memory = folder + "/cluster-id"
+      var paragraphs = ["\(report) \(machine.startAdvice)"]
       if token.role == .client {
         try Files.makeDirectories(folder, permissions: 0o700)
         try Files.replace(JoinToken.path(inClientFolder: folder), with: Array(token.text.utf8), durable: true)
+        // A client that remembers another cluster would refuse this one.
+        try Files.remove(memory)
+      } else if Files.exists(memory) {
+        // Servers also join an empty cluster in order to restore a snapshot, and their tasks must outlast that.
+        paragraphs.append(
+          "If this machine has tasks or volumes of another cluster, it keeps them and takes no work until that cluster's "
+            + "snapshot is restored. To move it instead, which stops those tasks, delete \(memory).")
       }
-      // A client that remembers another cluster would refuse this one.
-      try Files.remove(folder + "/cluster-id")
-      return ["\(report) \(machine.startAdvice)"]
+      return paragraphs
     }
   }
 

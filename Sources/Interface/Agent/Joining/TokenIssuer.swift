@@ -12,6 +12,7 @@ struct TokenIssuer {
   private let settings: Settings
   private let ca: ClusterCA
   private let serverID: Identifier
+  private let peerAddresses: [String]
   private let lifetime: Nanoseconds
 
   /// - Parameter lifetime: zero makes tokens that do not expire.
@@ -20,12 +21,15 @@ struct TokenIssuer {
     self.ca = ca
     self.lifetime = lifetime
     serverID = try ServerIdentity.loadOrMake(in: serverFolder)
+    peerAddresses = PoolFiles(folder: serverFolder).peerRPCAddresses
   }
 
   /// A token for any number of clients.
   func clientToken(pool: String) throws -> JoinToken {
     var fields = commonFields()
     fields.nodePool = pool
+    // A scaling group must grow while this server is away, and after it was replaced.
+    fields.servers += peerAddresses
     return try JoinToken(.client, fields, signedBy: ca)
   }
 

@@ -4,6 +4,7 @@ internal import ClusterTrust
 internal import Linux
 package import Log
 internal import Model
+internal import Net
 package import Storage
 package import Transport
 internal import Workload
@@ -20,8 +21,9 @@ package actor ClusterAccess {
   private let store: ClientStore
   private let log: Logger
   private var hasRegistered: Bool = false
-  /// Servers that the token names, to try besides the configured ones.
-  package nonisolated let servers: [String]
+  /// The servers that the token names.
+  private nonisolated let named: [String]
+  private nonisolated let isNewToken: Bool
 
   /// Reads the token and protects the endpoint. Call it before the node's identity is loaded.
   /// - Returns: nil for an agent that is a server or has a `tls` block, which has its own certificate.
@@ -60,8 +62,17 @@ package actor ClusterAccess {
     self.store = store
     self.log = log
     region = configuration.region
-    // The operator's list goes before a pass, but not before a new token, which may be for another cluster.
-    servers = token?.role == .client || configuration.servers.isEmpty ? token?.fields.servers ?? [] : []
+    named = token?.fields.servers ?? []
+    isNewToken = token?.role == .client
+  }
+
+  /// The configured servers and those of the token, in the order in which to try them.
+  nonisolated func servers(besides configured: [String]) -> [String] {
+    let others = named.filter { !configured.contains($0) }.shuffled()
+    // A new token may be for another cluster than the operator's list.
+    if isNewToken || configured.isEmpty { return others + configured }
+    // So may the pass that follows it. On loopback the list alone decides, because no token is needed to move there.
+    return configured + others.filter { HostPort.split($0).flatMap { IPAddress($0.host) }?.isLoopback != true }
   }
 
   /// Whether the servers must have a certificate of the token's CA.

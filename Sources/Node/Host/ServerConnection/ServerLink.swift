@@ -129,7 +129,7 @@ package actor ServerLink {
   ) {
     (self.endpoint, self.identity) = (endpoint, identity)
     let complete = servers.map(ServerLink.withPort)
-    self.servers = (access?.servers ?? []).filter { !complete.contains($0) }.shuffled() + complete
+    self.servers = access?.servers(besides: complete) ?? complete
     self.access = access
     configured = Set(complete)
     self.client = client

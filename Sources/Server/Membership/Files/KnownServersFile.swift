@@ -9,10 +9,13 @@ struct KnownServersFile: Record, Equatable {
   var addresses: [String] = []
   /// This server had said goodbye.
   var hasLeft = false
+  /// `host:port` of the RPC of those in this server's region.
+  var rpcAddresses: [String] = []
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Addresses", &addresses)
     v.field(2, "Left", &hasLeft)
+    v.field(3, "RPCAddresses", &rpcAddresses)
   }
 
   /// What is on disk; nothing if there is nothing that can be read: the configured addresses are there, too.

@@ -25,6 +25,9 @@ public struct PoolFiles: Sendable {
   /// Whether the server knew other servers when it last ran.
   public var hasPeers: Bool { !KnownServersFile.load(membersPath).addresses.isEmpty }
 
+  /// The RPC addresses of the other servers of its region, as the server last knew them.
+  public var peerRPCAddresses: [String] { KnownServersFile.load(membersPath).rpcAddresses }
+
   /// Makes the server look for the pool at this gossip address when it starts.
   public func store(peer address: String) throws {
     try Files.replace(membersPath, with: JSON.encode(KnownServersFile(addresses: [address])), durable: true)

@@ -29,10 +29,21 @@ import Testing
     #expect((0..<text.count).allSatisfy { JoinToken(String(text.prefix($0))) == nil })
   }
 
+  @Test func aTokenWithAWrongCharacterIsNone() throws {
+    let characters = Array(try token(.client).text)
+    #expect(JoinToken(String(characters)) != nil)
+    for place in characters.indices {
+      var mistyped = characters
+      mistyped[place] = characters[place] == "A" ? "B" : "A"
+      #expect(JoinToken(String(mistyped)) == nil, "at \(place)")
+    }
+  }
+
   @Test func otherFieldsDoNotGoWithTheCode() throws {
     let client = try token(.client).text.split(separator: ".")
     let server = try token(.server).text.split(separator: ".")
-    let mixed = try #require(JoinToken([client[0], server[1], client[2]].joined(separator: ".")))
+    let body = [client[0], server[1], client[2]].joined(separator: ".")
+    let mixed = try #require(JoinToken("\(body).\(JoinToken.checksum(of: body))"))
     #expect(mixed.role == .server && !mixed.isSigned(by: ca))
   }
 
