@@ -18,7 +18,7 @@ struct Right: Sendable {
 
   let kind: Kind
   let capabilities: [Capability]
-  /// See `listing`.
+  /// Whether a caller who may see nothing gets an empty list instead of a refusal.
   var mayBeEmpty: Bool = false
   /// Finds the namespace of an object that the request names by its id.
   var namespaceOfObject: (@Sendable (APIRequest, APIContext) async -> String?)?
@@ -33,6 +33,9 @@ struct Right: Sendable {
   /// Nothing but a valid token if there is one. The handler shows only what the caller may see, and `APIRequest.includes`
   /// follows the capabilities.
   static func anyone(seeing capabilities: Capability...) -> Right { Right(kind: .anyone, capabilities: capabilities) }
+
+  /// As `anyone`, for a list from which the handler leaves out what the caller may not see.
+  static let visibleItems: Right = Right(kind: .anyone, capabilities: [], mayBeEmpty: true)
 
   /// A capability that is about the whole cluster.
   static func cluster(_ capabilities: Capability...) -> Right { Right(kind: .cluster, capabilities: capabilities) }
@@ -102,6 +105,13 @@ struct Right: Sendable {
   /// Throws a 403 unless the request's caller has this right.
   func check(_ request: inout APIRequest, _ context: APIContext) async throws {
     if request.caller.rights.isManagement { return }
+
+    // A script or a proxy that was written for an open API would take an empty list for the truth.
+    let hasNoRights: Bool = !request.caller.isIdentified && request.caller.rights.policyNames.isEmpty
+    if mayBeEmpty, hasNoRights, context.configuredAccess == .operators {
+      throw APIError.denied("this request needs a token")
+    }
+
     switch kind {
     case .public, .anyone: break
     case .anyToken:

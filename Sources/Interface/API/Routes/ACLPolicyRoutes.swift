@@ -7,7 +7,7 @@ internal import State
 
 /// A caller without a management token sees the policies that it has.
 let aclPolicyRoutes: [Route] = [
-  Route([.get], "/v1/acl/policies", .server, .anyone()) { request, context in
+  Route([.get], "/v1/acl/policies", .server, .visibleItems) { request, context in
     let (state, index) = try await request.read(context, tables: .aclPolicies)
     let rights: Rights = request.caller.rights
     return try request.page(of: state.aclPolicies, within: request.nameRange, index: index) {

@@ -7,7 +7,7 @@ internal import State
 
 /// A caller without a management token sees the roles that it has.
 let aclRoleRoutes: [Route] = [
-  Route([.get], "/v1/acl/roles", .server, .anyone()) { request, context in
+  Route([.get], "/v1/acl/roles", .server, .visibleItems) { request, context in
     let (state, index) = try await request.read(context, tables: .aclRoles)
     return try request.page(of: state.aclRoles, within: try request.identifierRange, index: index) {
       request.maySee(role: $0.id) ? $0 : nil

@@ -22,7 +22,7 @@ let nodeRoutes: [Route] = [
     answer["NodeIDs"] = .array(result.nodes.map { .string($0.description) })
     return try request.json(answer, headers: request.indexHeaders(result.index))
   },
-  Route([.get], "/v1/node/pools", .server, .anyone()) { request, context in
+  Route([.get], "/v1/node/pools", .server, .visibleItems) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.nodePools)]) { $0.index(of: .nodePools) }
     return try request.page(of: state.nodePools, within: request.nameRange, index: index) {
       request.allows(.nodePoolRead, on: $0.name) ? $0 : nil
@@ -174,7 +174,7 @@ extension APIRequest {
 }
 
 let namespaceRoutes: [Route] = [
-  Route([.get], "/v1/namespaces", .server, .anyone()) { request, context in
+  Route([.get], "/v1/namespaces", .server, .visibleItems) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.namespaces)]) { $0.index(of: .namespaces) }
     return try request.page(of: state.namespaces, within: request.nameRange, index: index) {
       request.caller.rights.knows(.namespace, $0.name) ? $0 : nil

@@ -7,13 +7,13 @@ internal import State
 
 /// A quota is shown to who may read quotas, and to who has a right in one of its namespaces.
 let quotaRoutes: [Route] = [
-  Route([.get], "/v1/quotas", .server, .anyone()) { request, context in
+  Route([.get], "/v1/quotas", .server, .visibleItems) { request, context in
     let (state, index) = try await request.read(context, tables: .quotas, .namespaces)
     return try request.page(of: state.quotas, within: request.nameRange, index: index) {
       request.sees(quota: $0.name, state) ? $0 : nil
     }
   }.filtered(),
-  Route([.get], "/v1/quota-usages", .server, .anyone()) { request, context in
+  Route([.get], "/v1/quota-usages", .server, .visibleItems) { request, context in
     let (state, index) = try await request.readQuotaUsage(context)
     return try request.page(of: state.quotas, within: request.nameRange, index: index) {
       request.sees(quota: $0.name, state) ? state.usage(of: $0, region: context.agent.region) : nil

@@ -6,11 +6,11 @@ internal import Server
 internal import State
 
 let searchRoutes: [Route] = [
-  Route([.put, .post], "/v1/search", .server, .anyone()) { request, context in
+  Route([.put, .post], "/v1/search", .server, .visibleItems) { request, context in
     let body = try request.requiredBody(SearchRequest.self)
     return try search(request, body, context)
   }.measured("search.prefix_search", "search.list").reading(),
-  Route([.put, .post], "/v1/search/fuzzy", .server, .anyone()) { request, context in
+  Route([.put, .post], "/v1/search/fuzzy", .server, .visibleItems) { request, context in
     let body = try request.requiredBody(FuzzySearchRequest.self)
     return try fuzzySearch(request, body, context)
   }.measured("search.fuzzy_search", "search.list").reading(),

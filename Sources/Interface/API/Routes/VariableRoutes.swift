@@ -6,7 +6,7 @@ internal import Server
 internal import State
 
 let variableRoutes: [Route] = [
-  Route([.get], "/v1/vars", .server, .anyone()) { request, context in
+  Route([.get], "/v1/vars", .server, .visibleItems) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.variables)]) { $0.index(of: .variables) }
     let prefix = request.query["prefix"] ?? ""
     let now: Timestamp = try context.theServer().now

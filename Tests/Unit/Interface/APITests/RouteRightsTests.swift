@@ -139,6 +139,27 @@ import Testing
     }
   }
 
+  @Test(arguments: [true, false]) func aListIsEmptyForWantOfATokenOnlyWithAnACLBlock(hasACLBlock: Bool) async throws {
+    try await SecuredAPI.with(hasACLBlock: hasACLBlock) { api in
+      let lists = try calls(api, namespace: "*").filter(\.route.right.mayBeEmpty)
+      #expect(Set(lists.map(\.pattern)).isSuperset(of: ["v1/vars", "v1/services", "v1/namespaces", "v1/search"]))
+
+      func refusedLists(as secret: String) async throws -> Int {
+        var count = 0
+        for call in lists where try await api.open(call.method, call.target, call.body, as: secret).status == .forbidden
+        {
+          count += 1
+        }
+        return count
+      }
+      #expect(try await refusedLists(as: "") == (hasACLBlock ? 0 : lists.count))
+      #expect(try await refusedLists(as: try await api.token("dev", everything(in: "dev")).secret) == 0)
+
+      try await api.policy("anonymous", everything(in: "dev"))
+      #expect(try await refusedLists(as: "") == 0)
+    }
+  }
+
   /// Routes whose object's namespace is looked up, and of whose kind the test has no object.
   private static func isLookedUp(_ call: Call) -> Bool { call.pattern == "v1/scaling/policy/:id" }
 
