@@ -44,12 +44,25 @@ public struct DoctorCommand {
     let settings = Settings(configuration, isDevelopment: false, version: SeraiVersion.text)
     let access: [Finding] = source.severity == .ok ? settings.exposures + settings.openDoors() : []
     let report = Report(
-      [source] + access + installation.findings() + certificates(configuration, try? agent.get())
+      [source] + access + hostFindings(installation, agent) + certificates(configuration, try? agent.get())
         + leader(configuration, try? agent.get())
         + leftovers(installation, agent))
     DescriptorSink(descriptor: STDOUT_FILENO).write(
       line: flags["json"]?.last == "true" ? JSON.text(report.json, pretty: true) : report.text)
     return report.hasFault ? 1 : 0
+  }
+
+  /// An agent that does not show its configuration holds its ports rightly, so they are not checked.
+  private func hostFindings(_ installation: Installation, _ agent: Result<LocalAgent, any Error>) -> [Finding] {
+    let findings: [Finding] = installation.findings()
+    let place = flags["address"]?.last.flatMap { HostPort(URLParts($0).hostAndPort, defaultPort: 80) }
+    guard flags["config"] == nil, Settings.isLoopback(place?.host ?? "localhost"), case .failure(let refusal) = agent,
+      "\(refusal)".contains("serai acl token create"), !Installation.isAgentRunning(in: installation.dataDirectory)
+    else { return findings }
+
+    let message: String = "not checked: an agent is running, and does not show its configuration to this user"
+    let fix: String = "run `sudo serai doctor`, set NOMAD_TOKEN, or name the agent's files with -config"
+    return findings.filter { $0.check != "ports" } + [Finding(.note, "ports", message, fix: fix)]
   }
 
   /// Tries the address that was named, or without TLS files the default, and then the one in this host's configuration.

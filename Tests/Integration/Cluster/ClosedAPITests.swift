@@ -44,6 +44,38 @@ struct ClosedAPITests {
     }
   }
 
+  /// Over TCP the first would be refused for its `Host`, and a system service that uses the second for what it is.
+  @Test func theCommandFindsTheSocketByOtherNamesOfLoopback() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await start(scratch, .server)
+      for host in ["0.0.0.0", "localhost"] {
+        let command = "./serai var get -address \(agent.address.replacing("127.0.0.1", with: host)) db"
+        #expect(try await printed(command, agent).contains(Self.password), "\(host)")
+        #expect(Agent.asksForToken(try await printed("\(Self.asUser) \(command)", agent)), "\(host)")
+      }
+    }
+  }
+
+  @Test func aRefusalSaysWhatElseRootNeeds() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await start(scratch, .server)
+      #expect(try await printed("NOMAD_TOKEN=anything ./serai var get db", agent).contains("NOMAD_TOKEN unset"))
+
+      let curl = "curl -s -H 'Host: serai.example.com' \(agent.address)/v1/var/db"
+      #expect(try await printed(curl, agent).contains("must use 127.0.0.1"))
+    }
+  }
+
+  @Test func doctorLeavesThePortsOfAnAgentThatRefusesItAlone() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await start(scratch, .server)
+      #expect(try await printed("./serai doctor", agent).contains("an agent is running on \(agent.dataFolder)"))
+
+      let report = try await printed("\(Self.asUser) ./serai doctor", agent)
+      #expect(report.contains("does not show its configuration") && !report.contains("http address"), "\(report)")
+    }
+  }
+
   @Test func noTaskIsAnOperator() async throws {
     try await Scratch.with { scratch in
       let agent = try await start(scratch, .both, settings: "plugin \"raw_exec\" {\n config { enabled = true }\n}")

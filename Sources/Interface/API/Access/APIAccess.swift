@@ -83,10 +83,14 @@ extension APIContext {
     let hasUnknownToken: Bool = access == .operators && failure.message.hasSuffix("ACL token not found")
     guard outcome.caller?.isIdentified == false || hasUnknownToken else { return failure }
 
+    // Root is refused too if the kernel cannot vouch for it, so the advice names what else that takes.
+    let condition: String =
+      hasUnknownToken
+      ? "with NOMAD_TOKEN unset" : "outside containers (other programs must use 127.0.0.1 and be no system service)"
     let advice: String =
       access == .tokens
       ? "Send a token (NOMAD_TOKEN): `serai acl bootstrap` on a server makes the first, `serai acl token create` others"
-      : "Run serai on a server as root or in the group serai, or send a token (NOMAD_TOKEN) from "
+      : "Run serai on a server as root or in the group serai, \(condition), or send a token (NOMAD_TOKEN) from "
         + "`serai acl token create` there. A task sends its workload identity"
     return APIError(.forbidden, "\(failure.message). \(advice)")
   }

@@ -17,9 +17,22 @@ extension APIClient {
     else { return nil }
     if let known = Self.operatorSockets.withLock({ $0[agent.base] }) { return known }
 
-    let found: String? = Self.hasTrustedSocket(agent) ? "@" + agent.operatorSocketName : nil
+    let names: [HTTPAddress] = [agent, Self.loopbackAddress(meantBy: agent)].compactMap { $0 }
+    let found: String? = names.first(where: Self.hasTrustedSocket).map { "@" + $0.operatorSocketName }
     Self.operatorSockets.withLock { $0[agent.base] = .some(found) }
     return found
+  }
+
+  /// The address with 127.0.0.1 for a host that leads there. Nil for other hosts.
+  private static func loopbackAddress(meantBy agent: HTTPAddress) -> HTTPAddress? {
+    guard agent.base.hasPrefix("http://"), let place = HostPort(URLParts(agent.base).hostAndPort, defaultPort: 80),
+      ["localhost", "0.0.0.0"].contains(place.host)
+    else { return nil }
+
+    // There localhost may lead to another agent, such as one behind an SSH tunnel.
+    let overIPv6 = SocketAddress(host: "::1", port: place.port).flatMap { TCPSocketOwner(listeningAt: $0) }
+    if place.host == "localhost", overIPv6 != nil { return nil }
+    return try? HTTPAddress(parsing: "http://127.0.0.1:\(place.port)")
   }
 
   /// Any process can listen on an abstract name, also on the name of an agent that runs elsewhere.
