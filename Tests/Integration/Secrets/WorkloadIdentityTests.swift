@@ -85,12 +85,13 @@ import Testing
       _ = try await task.change(of: "cat /secrets/nomad_short.jwt", from: short)
       _ = try await task.change(of: "cat /local/signals", from: "")
       #expect(try await task.output("cat /local/cloud.jwt") == cloud)
-      #expect(try await ask(task, "/v1/jobs", token: own).hasSuffix(" 200"))
-      #expect(try await ask(task, "/v1/jobs", token: "").hasSuffix("Unauthorized 401"))
-      #expect(try await ask(task, "/v1/jobs", token: "no.such.token").hasSuffix("Forbidden 403"))
-      #expect(try await ask(task, "/v1/jobs", token: cloud).contains("audience"))
+      #expect(try await ask(task, "/v1/services", token: own).hasSuffix(" 200"))
+      #expect(try await ask(task, "/v1/jobs", token: own).hasSuffix(" 403"), "listing jobs needs a policy")
+      #expect(try await ask(task, "/v1/services", token: "").hasSuffix("Unauthorized 401"))
+      #expect(try await ask(task, "/v1/services", token: "no.such.token").hasSuffix("Forbidden 403"))
+      #expect(try await ask(task, "/v1/services", token: cloud).contains("audience"))
       try await until("the short token has expired") {
-        try await ask(task, "/v1/jobs", token: short).contains("expired")
+        try await ask(task, "/v1/services", token: short).contains("expired")
       }
 
       // The old key stays published for the tokens that it has signed, unless it is removed by force.
@@ -104,7 +105,7 @@ import Testing
       } else {
         try await agent.succeeds("operator", "root", "keyring", "remove", "-force", old)
         #expect(try await keyIDs(agent) == [active])
-        #expect(try await ask(task, "/v1/jobs", token: own).hasSuffix(" 403"))
+        #expect(try await ask(task, "/v1/services", token: own).hasSuffix(" 403"))
       }
       #expect(try await task.report.restarts == 0)
       try await agent.stop("web")
