@@ -157,10 +157,13 @@ import Transport
       try #require(try await foreign.get("/v1/nodes").arrayValue == [])
       // As where an operator has begun anew with empty servers.
       try await own.kill()
-      try await until("it is refused", orSay: { client.logText }) {
-        client.logText.contains("another cluster's: tasks")
-      }
-      try await client.restart()
+      func refusals() -> Int { client.logText.ranges(of: "another cluster's: tasks").count }
+      try await until("it is refused", orSay: { client.logText }) { refusals() > 0 }
+      try await client.terminate()
+      let refusalsBefore = refusals()
+      // A client without a server never becomes healthy.
+      try client.launch()
+      try await until("it is refused after a restart", orSay: { client.logText }) { refusals() > refusalsBefore }
       try #require(tasks(scratch).contains { $0.pid == task }, "the task was left alone")
       try #require(try await foreign.get("/v1/nodes").arrayValue == [])
 
