@@ -51,12 +51,19 @@ import Testing
           try Programs.path("serai"),
           ["agent", "-config", more, "-config", try scratch.write("\(name).hcl", text)])
       }
-      for port in http {
-        try await until("the node is ready") {
-          let list = try await scratch.run(
-            try Programs.path("serai"), ["node", "status"], environment: ["NOMAD_ADDR": "http://127.0.0.1:\(port)"])
-          return list.code == 0 && list.output.contains("ready")
-        }
+      func serai(_ arguments: String..., at port: UInt16, token: String? = nil) async throws -> String {
+        var environment = ["NOMAD_ADDR": "http://127.0.0.1:\(port)"]
+        environment["NOMAD_TOKEN"] = token
+        let outcome = try await scratch.run(try Programs.path("serai"), arguments, environment: environment)
+        return outcome.code == 0 ? outcome.output : ""
+      }
+      let (server, client) = (http[0], http[1])
+      try await until("the server lists the node") { try await serai("node", "status", at: server).contains("ready") }
+      // On a client, even root needs a token.
+      let token = try await serai("acl", "token", "create", "-type", "management", "-t", "{{.SecretID}}", at: server)
+        .filter { !$0.isWhitespace }
+      try await until("the client lists the node") {
+        try await serai("node", "status", at: client, token: token).contains("ready")
       }
       try #require(manual.section("Shell completion").inline.contains("source <(serai completion bash)"))
       let folder = Files.parent(of: try Programs.path("serai"))
@@ -184,7 +191,8 @@ import Testing
       "serai tls status": "RunbookTests", "serai ui": "Tests/UI", "serai -autocomplete-install": "ToolTests",
       "serai node end-hold": "NodeLossTests",
       "serai setup found": "JoinTests", "serai setup token": "JoinTests", "serai setup join": "JoinTests",
-      "serai setup revoke": "JoinTests",
+      "serai setup revoke": "JoinTests", "serai acl token create": "serverAndClientRunFromTheFilesShown",
+      "usermod -aG serai": "ClosedAPITests",
     ]
     let inline = manual.sections.flatMap(\.inline)
     for text in inline where text.contains("serai ") {
