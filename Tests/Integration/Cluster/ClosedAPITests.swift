@@ -10,8 +10,10 @@ struct ClosedAPITests {
   private static let asUser: String = "setpriv --reuid=4242 --regid=4242 --clear-groups"
 
   /// An agent with the variable `db`.
-  private func start(_ scratch: Scratch, _ role: Agent.Role, settings: String = "") async throws -> Agent {
-    let agent = try Agent(scratch, role, settings: settings)
+  private func start(_ scratch: Scratch, _ role: Agent.Role, settings: String = "", launcher: [String] = [])
+    async throws -> Agent
+  {
+    let agent = try Agent(scratch, role, settings: settings, launcher: launcher)
     try await agent.start()
     try await scratch.shell("install \(try Programs.path("serai")) serai")
     try await scratch.shell("./serai var put -address \(agent.address) db password=\(Self.password)")
@@ -44,17 +46,54 @@ struct ClosedAPITests {
     }
   }
 
-  @Test func noTaskIsAnOperator() async throws {
+  /// The manual's commands, on accounts of the test's own. Only the agent sees that group file as /etc/group.
+  @Test func theGroupMakesAUserAnOperator() async throws {
     try await Scratch.with { scratch in
-      let agent = try await start(scratch, .both, settings: "plugin \"raw_exec\" {\n config { enabled = true }\n}")
+      let prefix = "--prefix \(scratch.folder)"
+      try await scratch.shell(
+        """
+        mkdir etc; touch etc/group; echo ada:x:4242:4242::/:/bin/sh >etc/passwd
+        /usr/sbin/groupadd \(prefix) -g 4243 -f serai
+        /usr/sbin/usermod \(prefix) -aG serai ada
+        grep -x serai:.:4243:ada etc/group
+        """)
+      let mounting = "mount --bind \(scratch.folder)/etc/group /etc/group && exec \"$@\""
+      let agent = try await start(
+        scratch, .server, launcher: ["/usr/bin/unshare", "--mount", "sh", "-c", mounting, "sh"])
+
+      let asMember = "setpriv --reuid=4242 --regid=4242 --groups=4243"
+      for script in ["./serai var get db", "curl -s \(agent.address)/v1/var/db"] {
+        #expect(try await printed("\(asMember) \(script)", agent).contains(Self.password), "\(script)")
+        #expect(Agent.asksForToken(try await printed("\(Self.asUser) \(script)", agent)), "\(script)")
+      }
+    }
+  }
+
+  @Test(.enabled(if: Registry.isAvailable, needsRegistry)) func noTaskIsAnOperator() async throws {
+    try await Scratch.with { scratch in
+      // Volumes are enabled, so that a job may name the image's archive by its path.
+      let plugins = """
+        plugin "raw_exec" {
+          config { enabled = true }
+        }
+        plugin "docker" {
+          config {
+            volumes { enabled = true }
+          }
+        }
+        """
+      let agent = try await start(scratch, .both, settings: plugins)
+      let image = try await BusyboxImage(scratch)
       let url = "\(agent.address)/v1/var/db"
+      let wget = "busybox wget -O - \(url) 2>&1; true"
       let jobs = [
         "isolated": shellJob("isolated", type: "batch", script: "curl -s \(url)"),
         "raw": shellJob("raw", type: "batch", script: "curl -s \(url)", driver: "raw_exec"),
         "command": shellJob(
           "command", type: "batch", script: "\(scratch.folder)/serai var get -address \(agent.address) db 2>&1; true",
           driver: "raw_exec", memory: 256),
-        "container": try await BusyboxImage(scratch).job("container", "busybox wget -O - \(url) 2>&1; true"),
+        "container": image.job("container", wget),
+        "hostids": image.job("hostids", wget, config: "userns_mode = \"host\""),
       ]
       for (name, text) in jobs { try await agent.submit(name, text) }
       for name in jobs.keys {
