@@ -51,10 +51,13 @@ class ClusterTests(BrowserTest):
         self.see("leader", ".facts")
 
     def test_a_variable_is_rows_of_masked_values(self):
-        self.expect_failures("409", "404")
+        self.expect_failures("409", "404", "403")
         # Only a page of a loopback address or of HTTPS has the clipboard's API.
         self.visit("variables/new?path=app/db", f"http://{agents.HOST}:{agents.PORT}")
         self.assertFalse(self.page.evaluate("'clipboard' in navigator"))
+        # At that address nobody is an operator.
+        self.page.get_by_label("Secret ID").fill(self.agent.call("PUT", "/v1/acl/token", {"Type": "management"})["SecretID"])
+        self.button("Sign in").click()
         field = self.page.get_by_role("dialog").get_by_label
         field("Key 1").fill("password")
         field("Value 1", exact=True).fill("a=b\nc")
