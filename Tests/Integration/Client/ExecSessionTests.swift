@@ -11,9 +11,13 @@ import Testing
 
   /// Runs a shell line in which `serai` is the program, against an agent.
   private func shell(_ agent: Agent, _ line: String) async throws -> Outcome {
-    try await agent.scratch.run(
-      "/bin/sh", ["-c", line],
-      environment: ["NOMAD_ADDR": agent.address, "serai": try Programs.path("serai")])
+    try await agent.withTokenIfAsked { token in
+      var environment = ["NOMAD_ADDR": agent.address, "serai": try Programs.path("serai")]
+      environment["NOMAD_TOKEN"] = token
+      return try await agent.scratch.run("/bin/sh", ["-c", line], environment: environment)
+    } isRefusal: {
+      Agent.asksForToken($0.errors)
+    }
   }
 
   @Test func streamsAndStatusPassThrough() async throws {

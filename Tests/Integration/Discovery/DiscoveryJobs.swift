@@ -60,10 +60,16 @@ struct CatalogAgent {
 
   /// One request to the Consul API.
   func consul(_ path: String, _ method: HTTPMethod = .get, headers: HTTPHeaders = [:]) async throws -> Agent.Answer {
-    let response = try await agent.scratch.http.request(
-      HTTPClientRequest(
-        method: method, url: "http://127.0.0.1:\(apiPort)\(path)", headers: headers, timeout: .seconds(90)))
-    return Agent.Answer(status: response.status, headers: response.headers, bytes: try await response.bytes())
+    try await agent.withTokenIfAsked { token in
+      var headers: HTTPHeaders = headers
+      headers["X-Consul-Token"] = headers["X-Consul-Token"] ?? token
+      let response = try await agent.scratch.http.request(
+        HTTPClientRequest(
+          method: method, url: "http://127.0.0.1:\(apiPort)\(path)", headers: headers, timeout: .seconds(90)))
+      return Agent.Answer(status: response.status, headers: response.headers, bytes: try await response.bytes())
+    } isRefusal: {
+      $0.status == .forbidden && Agent.asksForToken($0.text)
+    }
   }
 
   /// The statuses of a service's checks, by their names.
