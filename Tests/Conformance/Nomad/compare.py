@@ -99,10 +99,19 @@ def check_agent(program: Path, configuration: str, skipped: set[str]) -> dict[st
     """The problem of each job and API check; None for those that pass."""
     files = {file.name.removesuffix(".nomad.hcl"): file for file in sorted(HERE.glob("jobs/*.nomad.hcl"))}
     names = [name for name in files if name not in skipped]
+    callers = [name for name in names if "var.api" in files[name].read_text()]
+    results: dict[str, str | None] = dict.fromkeys(names)
+
+    def run_jobs(pool: ThreadPoolExecutor, chosen: list[str]) -> None:
+        results.update(zip(chosen, pool.map(lambda name: job_problem(program, files[name]), chosen), strict=True))
+
     with development_agent(program, configuration), ThreadPoolExecutor(8) as pool:
         api = pool.submit(run, HERE / "api.sh")
-        results = dict(zip(names, pool.map(lambda name: job_problem(program, files[name]), names), strict=True))
+        run_jobs(pool, [name for name in names if name not in callers])
         lines = api.result().stdout.splitlines()
+    # These jobs' tasks call the API without a credential. That is Nomad's default, and Serai must be asked for it.
+    with development_agent(program, configuration + "acl { enabled = false }\n"), ThreadPoolExecutor(8) as pool:
+        run_jobs(pool, callers)
     results["api.sh"] = None if lines and all(line.startswith("ok") for line in lines) else "\n".join(lines)
     return results
 
