@@ -17,13 +17,15 @@ JOB_TIME_LIMIT: int = 90
 class Agent:
     """The HTTP API of the agent that has opened the sample."""
 
-    def __init__(self, address: str) -> None:
+    def __init__(self, address: str, has_acls: bool) -> None:
         self.address: str = address
+        # A sample without ACLs has no tokens, and an unknown token is refused even from an operator.
+        self.headers: dict[str, str] = {"X-Nomad-Token": MANAGEMENT_TOKEN} if has_acls else {}
         self.opener: urllib.request.OpenerDirector = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
     def call(self, path: str, body: Any = None) -> Any:
         data = None if body is None else json.dumps(body).encode()
-        request = urllib.request.Request(self.address + path, data, {"X-Nomad-Token": MANAGEMENT_TOKEN})
+        request = urllib.request.Request(self.address + path, data, self.headers)
         with self.opener.open(request, timeout=60) as response:
             return response.read().decode() if path.startswith(("/v1/client/fs/", "/v1/client/volume/")) else json.load(response)
 
@@ -122,7 +124,7 @@ def main() -> int:
         print("restored state: the client's files are not checked")
         answers = {path: answer for path, answer in answers.items() if not path.startswith("/v1/client/")}
 
-    agent = Agent(options.address)
+    agent = Agent(options.address, has_acls="acl" in (sample / "agent.hcl").read_text().split())
     problems = list(check_answers(agent, answers))
     if (sample / "reader.json").exists() and not options.restored:
         problems += check_files(agent, **json.loads((sample / "reader.json").read_text()))
