@@ -124,8 +124,12 @@ import Testing
       careless["NOMAD_CACERT"] = stranger.authority
       let skipping = try await run(scratch, careless, "node", "status", "-tls-skip-verify")
       try #require(skipping.code == 0, "\(skipping)")
-      // The client's own HTTP wants no certificate of who asks.
-      let free = try await run(scratch, certificates.environment(client, certificate: false), "node", "status")
+      // The client's own HTTP wants no certificate of who asks, only a token.
+      let token = try await run(scratch, known, "acl", "token", "create", "-type", "management", "-t", "{{.SecretID}}")
+      try #require(token.code == 0, "\(token)")
+      var withToken = certificates.environment(client, certificate: false)
+      withToken["NOMAD_TOKEN"] = token.output.filter { !$0.isWhitespace }
+      let free = try await run(scratch, withToken, "node", "status")
       try #require(free.code == 0, "\(free)")
 
       // RPC: a client without TLS is told what it lacks.
