@@ -7,7 +7,8 @@ public struct LocalProcess: Sendable {
   public let pid: Int32
   /// The effective user.
   public let uid: UInt32
-  /// The effective and the supplementary groups.
+  /// The supplementary groups, which a login or systemd grants. The effective group is left out, because any set-group-id
+  /// file grants that, and a container can leave such a file in a volume.
   let groups: [UInt32]
   /// 0 if the parent is outside our pid namespace.
   let parentPID: Int32
@@ -42,14 +43,12 @@ public struct LocalProcess: Sendable {
       return line.utf8.split { $0 <= UInt8(ascii: " ") }.compactMap { UInt32(Substring($0)) }
     }
 
-    // Both lines have the real id first and the effective id second.
-    guard let uid = numbers("Uid:").dropFirst().first, let gid = numbers("Gid:").dropFirst().first,
-      let parent = numbers("PPid:").first
-    else { return nil }
+    // The real id comes first and the effective id second.
+    guard let uid = numbers("Uid:").dropFirst().first, let parent = numbers("PPid:").first else { return nil }
 
     self.pid = pid
     self.uid = uid
-    groups = [gid] + numbers("Groups:")
+    groups = numbers("Groups:")
     parentPID = Int32(clamping: parent)
     isInOurPIDNamespace = numbers("NSpid:").count == 1
   }

@@ -77,6 +77,7 @@ private enum Diag {
   private static let netlinkSockDiag: Int32 = 4
   private static let sockDiagByFamily: UInt16 = 20
   private static let requestFlag: UInt16 = 1
+  private static let addressBytes: Int = 16
   private static let requestBytes: UInt32 = 72
 
   /// The kernel's answer, of `answerBytes` bytes; nil for an error.
@@ -96,12 +97,12 @@ private enum Diag {
 
   /// A `nlmsghdr` and an `inet_diag_req_v2`.
   private static func request(local: SocketAddress, remote: SocketAddress) -> [UInt8]? {
-    let family = local.ip?.isIPv6 == true ? AF_INET6 : AF_INET
-    var source = [UInt8](repeating: 0, count: 16)
-    var destination = source
-    guard inet_pton(family, local.host, &source) == 1, inet_pton(family, remote.host, &destination) == 1 else {
-      return nil
-    }
+    guard let localIP = IPAddress(local.host), let remoteIP = IPAddress(remote.host), localIP.family == remoteIP.family
+    else { return nil }
+
+    let padding = [UInt8](repeating: 0, count: addressBytes - localIP.bytes.count)
+    let source = localIP.bytes + padding
+    let destination = remoteIP.bytes + padding
 
     let sequenceAndSender = bytes(UInt64(0))
     let allStates = bytes(UInt32.max)
@@ -109,7 +110,7 @@ private enum Diag {
     let noCookie = bytes(UInt64.max)
     let fields: [[UInt8]] = [
       bytes(requestBytes), bytes(sockDiagByFamily), bytes(requestFlag), sequenceAndSender,
-      [UInt8(family), UInt8(IPPROTO_TCP), 0, 0], allStates,
+      [localIP.family.number, UInt8(IPPROTO_TCP), 0, 0], allStates,
       bytes(local.port.bigEndian), bytes(remote.port.bigEndian), source, destination, anyInterface, noCookie,
     ]
     let request = Array(fields.joined())

@@ -54,7 +54,8 @@ extension Settings {
           .warning, "access",
           "the cluster is still closing: anyone who can connect to the RPC port can act as a server",
           fix:
-            "upgrade and start the servers that the agent's log names, or `serai server force-leave` those that are gone"
+            "upgrade and start the servers that the agent's log names, "
+            + "or run `serai server force-leave <name>` for those that are gone"
         ))
     }
 

@@ -266,7 +266,7 @@ package actor ServerLink {
         } else if let error = error as? RPCError, error.code == .certificate, await access?.hasToken == true {
           log.error(
             "the servers lack the CA of this node's cluster: tasks keep running. Restore a snapshot with its keys there, or "
-              + "move this node with `serai setup join`", ["error": error.message])
+              + "move this node with `serai setup join <token>`", ["error": error.message])
         } else if let error = error as? RPCError, error.code == .certificate {
           log.error("no server is reachable until a certificate is replaced", ["error": error.message])
         } else if let error = error as? RPCError, error.code == .unauthenticated {
@@ -284,7 +284,7 @@ package actor ServerLink {
         } else if let error = error as? RPCError, error.code == .conflict, let path = client.cluster?.path {
           log.error(
             "these servers are another cluster's: tasks keep running, retrying. Restore a snapshot on the servers. To move "
-              + "this node to them instead, which stops its tasks, run `serai setup join` or delete \(path)",
+              + "this node to them instead, which stops its tasks, run `serai setup join <token>` or delete \(path)",
             ["error": error.message])
         } else if wasRegistered, servers.count > 1 {
           log.info("going to another server", ["reason": "\(error)"])

@@ -63,7 +63,7 @@ struct CAKeeper: Subsystem {
     }
     logger.warn(
       "SECURITY: anyone who can connect to the RPC port can act as a server until every server has the cluster's CA: upgrade "
-        + "and start those that lack it, or run `serai server force-leave` for those that are gone",
+        + "and start those that lack it, or run `serai server force-leave <name>` for those that are gone",
       ["waiting_for": serversWithoutCA.joined(separator: ","), "error": failure])
   }
 
@@ -111,7 +111,7 @@ struct CAKeeper: Subsystem {
     if stored != nil, readable == nil {
       logger.warn(
         "no server can decrypt the stored CA, so this server's replaces it. If a snapshot was restored without its keys, restore "
-          + "it with them, or run `serai setup join` with a new token on each client")
+          + "it with them, or run `serai setup join <token>` on each client")
     }
   }
 

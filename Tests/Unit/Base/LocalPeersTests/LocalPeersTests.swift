@@ -9,7 +9,7 @@ import Testing
   @Test func aStatusFileGivesTheEffectiveIdsAndThePIDNamespace() throws {
     let status = "Name:\tUid: 0 0\nPPid:\t7\nUid:\t0\t1000\t0\t0\nGid:\t5\t6\t5\t5\nGroups:\t20 990 \n"
     let process = try #require(LocalProcess(pid: 9, status: status + "NSpid:\t9\n"))
-    #expect(process.uid == 1000 && process.groups == [6, 20, 990] && process.parentPID == 7)
+    #expect(process.uid == 1000 && process.groups == [20, 990] && process.parentPID == 7)
     #expect(process.isInOurPIDNamespace)
 
     #expect(LocalProcess(pid: 9, status: status + "NSpid:\t9\t1\n")?.isInOurPIDNamespace == false)

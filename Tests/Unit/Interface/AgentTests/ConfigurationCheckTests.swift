@@ -9,7 +9,7 @@ import Testing
 
   static let refused: [(text: String, name: String)] = [
     (base + "acl { token_min_expiration_ttl = \"48h\" }", "acl"),
-    (base + "tls { http = true }", "tls.ca_file"),
+    (base + "tls {\n http = true\n cert_file = \"/c\"\n}", "tls.ca_file"),
     (base + "tls { rpc = true }", "tls.key_file"),
     (base + "vault {\n enabled = true\n address = \"vault:8200\"\n}", "no address of Vault"),
     (base + "vault { enabled = true }\nvault { cert_file = \"/c\" }", "key_file"),

@@ -48,7 +48,8 @@ import Testing
       let command = Completion.command(for: path, among: CommandRegistry.commands)?.0
       #expect(isGroup || command != nil, "`\(span)`")
       guard let command else { continue }
-      for flag in words.filter({ $0.hasPrefix("-") }) {
+      // A dash alone stands for standard input.
+      for flag in words.filter({ $0.hasPrefix("-") && $0 != "-" }) {
         let name = flag.drop { $0 == "-" }.prefix { $0 != "=" }
         #expect(command.allFlags.contains { $0.name == name }, "`\(span)`: -\(name)")
       }

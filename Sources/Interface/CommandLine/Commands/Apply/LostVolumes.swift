@@ -14,8 +14,8 @@ extension PlannedJob {
 
     throw CommandFailure(
       "job \"\(job.id)\" has run with host volume \"\(volume.name)\", which no longer exists, and would start on an empty "
-        + "one. To restore a backup, stop the job, and run `serai volume create` with this file and `serai volume import`. "
-        + "To start empty, run only `serai volume create`. Then apply again")
+        + "one. To restore a backup, stop the job, and run `serai volume create <this file>` and import it. "
+        + "To start empty, run only that command. Then apply again")
   }
 
   private func hasRun(with volume: DynamicHostVolume) throws -> Bool {

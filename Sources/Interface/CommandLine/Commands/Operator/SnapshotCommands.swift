@@ -125,7 +125,7 @@ let operatorSnapshotRestore = Command(
     invocation.terminal.print(
       passphrase != nil
         ? "The servers take the snapshot's CA, so its clients return by themselves"
-        : "Servers that lack the snapshot's keys keep their own CA: then run `serai setup join` on each client")
+        : "Servers that lack the snapshot's keys keep their own CA: then run `serai setup join <token>` on each client")
   }
   if let count = headers["X-Serai-Unreadable-Variables"] {
     let advice: String =
