@@ -80,6 +80,8 @@ def stays_within_limits(program: Path) -> bool:
     is_within: bool = True
     # The host's Java runtimes would be copied meanwhile.
     with running_agent(program, "client { copy_large_chroot = false }") as agent:
+        # Without a token, the agent would look up this script in /proc for each request of its polling.
+        agent.headers["X-Nomad-Token"] = agent.call("PUT", "/v1/acl/token", {"Type": "management"})["SecretID"]
         for kind, limits in LIMITS.items():
             tasks = [count_task(agent, counters, f"{kind}-{number}", kind) for number in range(WARM_UP + ROUNDS)]
             for what, limit in limits.items():
