@@ -26,7 +26,9 @@ enum OldSnapshotStores {
 
     // No store was made where others can write, and they could swap its names for links during the removal.
     let trusted = outside.filter { isRootsAlone($0) && isRootsAlone(Files.parent(of: $0)) }
-    return (trusted + [stateDirectory + "/snapshots"]).filter { (try? FileStatus.of($0, followLink: false).kind) == .directory }
+    return (trusted + [stateDirectory + "/snapshots"]).filter {
+      (try? FileStatus.of($0, followLink: false).kind) == .directory
+    }
   }
 
   private static func isRootsAlone(_ directory: String) -> Bool {
