@@ -40,7 +40,7 @@ public enum Proc {
   /// the bytes, because a process may end its name with a character that makes one with the bracket.
   public static func fields(inStat text: String) -> [Substring] {
     guard let end = text.utf8.lastIndex(of: UInt8(ascii: ")")) else { return [] }
-    return text[text.utf8.index(after: end)...].split(whereSeparator: \.isWhitespace)
+    return text.utf8[text.utf8.index(after: end)...].split { $0 <= UInt8(ascii: " ") }.map { Substring($0) }
   }
 
   /// How a process has ended that nobody has waited for yet (state Z, exit_code in field 52 of its stat file); nil when

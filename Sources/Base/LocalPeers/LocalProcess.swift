@@ -37,14 +37,19 @@ public struct LocalProcess: Sendable {
   }
 
   init?(pid: Int32, status: String) {
-    let lines = status.fields(separatedBy: "\n")
+    // Every command pays for this, so the search ends early: the lines come in this order, in the first quarter of the file.
+    var rest = Array(status.utf8)[...]
     func numbers(_ name: String) -> [UInt32] {
-      let line = lines.first { $0.utf8.starts(with: name.utf8) } ?? ""
-      return line.utf8.split { $0 <= UInt8(ascii: " ") }.compactMap { UInt32(Substring($0)) }
+      while !rest.isEmpty {
+        let line = rest.prefix { $0 != UInt8(ascii: "\n") }
+        rest = rest.dropFirst(line.count + 1)
+        if line.starts(with: name.utf8) { return Self.numbers(in: line) }
+      }
+      return []
     }
 
     // The real id comes first and the effective id second.
-    guard let uid = numbers("Uid:").dropFirst().first, let parent = numbers("PPid:").first else { return nil }
+    guard let parent = numbers("PPid:").first, let uid = numbers("Uid:").dropFirst().first else { return nil }
 
     self.pid = pid
     self.uid = uid
@@ -53,12 +58,16 @@ public struct LocalProcess: Sendable {
     isInOurPIDNamespace = numbers("NSpid:").count == 1
   }
 
+  private static func numbers(in line: ArraySlice<UInt8>) -> [UInt32] {
+    line.split { $0 <= UInt8(ascii: " ") }.compactMap { UInt32(String(decoding: $0, as: UTF8.self)) }
+  }
+
   /// Whether the process runs as root or as our own user.
   public var isRootOrOurUser: Bool { uid == 0 || uid == geteuid() }
 
   /// Whether the process is in a container's pid namespace or in a task's cgroup. True if /proc cannot tell.
   public var isConfined: Bool {
-    !isInOurPIDNamespace || cgroupsApartFromOurs?.contains(where: Self.isTaskCgroup) ?? true
+    !isInOurPIDNamespace || hasCgroupApartFromOurs(where: Self.isTaskCgroup)
   }
 
   /// Whether the process is confined, or is a supervisor or below one, of any agent on this host. True if /proc cannot tell.
@@ -80,7 +89,7 @@ public struct LocalProcess: Sendable {
 
   /// Whether the process is systemd or one of its system services, other than the service that we run in. Such a service may
   /// forward the connections of strangers. True if /proc cannot tell.
-  public var isForeignService: Bool { cgroupsApartFromOurs?.contains(where: Self.isServiceCgroup) ?? true }
+  public var isForeignService: Bool { hasCgroupApartFromOurs(where: Self.isServiceCgroup) }
 
   /// Whether a line of /proc/pid/cgroup names `<supervisor's cgroup>/task/<name>`, or a cgroup below that.
   static func isTaskCgroup(_ line: Substring) -> Bool { line.fields(separatedBy: "/").dropLast().contains("task") }
@@ -93,27 +102,35 @@ public struct LocalProcess: Sendable {
     return line.fields(separatedBy: "/").dropFirst().first.map { $0 == "system.slice" || $0 == "init.scope" } ?? false
   }
 
-  /// The lines of /proc/pid/cgroup that differ from our own.
-  private var cgroupsApartFromOurs: [Substring]? {
-    guard let theirs = try? Files.readText("/proc/\(pid)/cgroup"), let ours = try? Files.readText("/proc/self/cgroup")
-    else { return nil }
+  /// Whether a line of /proc/pid/cgroup matches and is not also ours. True if /proc cannot tell.
+  private func hasCgroupApartFromOurs(where matches: (Substring) -> Bool) -> Bool {
+    guard let theirs = try? Files.readText("/proc/\(pid)/cgroup") else { return true }
+    let matching = theirs.fields(separatedBy: "\n").filter(matches)
+    if matching.isEmpty { return false }
 
-    let shared = ours.fields(separatedBy: "\n")
-    return theirs.fields(separatedBy: "\n").filter { !shared.contains($0) }
+    guard let ours = try? Files.readText("/proc/self/cgroup").fields(separatedBy: "\n") else { return true }
+    return !matching.allSatisfy(ours.contains)
   }
 
   /// Whether this process or an ancestor matches. True if one of them ends meanwhile.
   private func descends(from matches: (_ pid: Int32, _ arguments: [Substring]) -> Bool) -> Bool {
-    var process = self
+    var current = pid
     for _ in 0..<Self.maximumAncestors {
-      guard let arguments = try? Files.readText("/proc/\(process.pid)/cmdline") else { return true }
-      if matches(process.pid, arguments.fields(separatedBy: "\0")) { return true }
-      if process.parentPID == 0 { return false }
+      guard let arguments = try? Files.readText("/proc/\(current)/cmdline") else { return true }
+      if matches(current, arguments.fields(separatedBy: "\0")) { return true }
 
-      guard let parent = LocalProcess(pid: process.parentPID) else { return true }
-      process = parent
+      guard let parent = current == pid ? parentPID : Self.parent(of: current) else { return true }
+      if parent == 0 { return false }
+      current = parent
     }
     return true
+  }
+
+  /// The kernel writes `stat` in a fraction of the time that `status` takes. Nil if the process has ended.
+  private static func parent(of pid: Int32) -> Int32? {
+    guard let stat = try? Files.readText("/proc/\(pid)/stat") else { return nil }
+    let parentField = 1
+    return Proc.fields(inStat: stat).dropFirst(parentField).first.flatMap { Int32($0) }
   }
 
   private static let maximumAncestors: Int = 256

@@ -80,7 +80,8 @@ extension APIRequest {
   private func lacking(_ capabilities: [Capability], _ place: String) -> APIError {
     if capabilities == [.management] { return .denied("this request needs a management token") }
     // Policies can't name `read-services`.
-    let names: [String] = capabilities.map { ($0 == .readServices ? .readJob : $0).rawValue }
+    let nameable: [Capability] = capabilities.filter { $0 != .readServices || !capabilities.contains(.readJob) }
+    let names: [String] = nameable.map { ($0 == .readServices ? .readJob : $0).rawValue }
     return .denied("\(caller) lacks the capability \(names.joined(separator: " or "))\(place)")
   }
 }
