@@ -37,6 +37,11 @@ struct Right: Sendable {
   /// As `anyone`, for a list from which the handler leaves out what the caller may not see.
   static let visibleItems: Right = Right(kind: .anyone, capabilities: [], mayBeEmpty: true)
 
+  /// As `visibleItems`, where these capabilities decide what the caller sees.
+  static func itemsVisible(with capabilities: Capability...) -> Right {
+    Right(kind: .anyone, capabilities: capabilities, mayBeEmpty: true)
+  }
+
   /// A capability that is about the whole cluster.
   static func cluster(_ capabilities: Capability...) -> Right { Right(kind: .cluster, capabilities: capabilities) }
 

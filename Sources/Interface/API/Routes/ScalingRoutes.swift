@@ -41,7 +41,8 @@ let scalingRoutes: [Route] = [
       return stub
     }
   }.measured("scaling.list_policies", "scaling.list"),
-  Route([.get], "/v1/scaling/status", .leader, .anyone(seeing: .readScalingPolicy, .operatorRead)) { request, context in
+  Route([.get], "/v1/scaling/status", .leader, .itemsVisible(with: .readScalingPolicy, .operatorRead)) {
+    request, context in
     guard let autoscaler = try context.theServer().admission.autoscaler else {
       throw APIError(
         .notImplemented, "the autoscaler is not enabled on the leader: set server { autoscaler { enabled = true } }")
