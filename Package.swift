@@ -13,7 +13,7 @@ let strict: [SwiftSetting] = [
 
 /// The modules whose inner loops show in the benchmarks. Release builds optimise the others for size, which compiles faster.
 /// None is left unoptimised: in the CLI that made every command a fifth slower.
-let optimisedForSpeed: Set<String> = ["Codec", "Model", "State", "Scheduler"]
+let optimisedForSpeed: Set<String> = ["Codec", "Model", "State", "Reconciler", "Scheduler"]
 
 /// Small modules in which the tests spend much time. Optimising them in debug builds too saves several times what it costs the
 /// compiler. Assertions stay on.
@@ -156,12 +156,14 @@ let modules: [Target] = [
   module("Core/Gossip"),
   module("Core/ACL", ["Codec", "HCL", "Model"]),
   module("Core/State", ["BaseEncoding", "Codec", "Model"]),
-  module("Core/Scheduler", ["Codec", "Model", "RegularExpression", "State"]),
+  module("Core/Reconciler", ["Codec", "Model", "State"]),
+  module("Core/Scheduler", ["Codec", "Model", "Reconciler", "RegularExpression", "State"]),
   module("Core/PlanValidation", ["Codec", "Model", "State"]),
   module("Core/Explain", ["Codec", "Model", "Scheduler", "State"]),
   module("Core/Autoscaler", ["Codec", "Explain", "HCL", "Model", "Scheduler", "State"]),
   module("Core/Notifier", ["Codec"]),
-  module("Core/Replica", ["Codec", "Cron", "Explain", "Model", "PlanValidation", "Raft", "Scheduler", "State"]),
+  module(
+    "Core/Replica", ["Codec", "Cron", "Explain", "Model", "PlanValidation", "Raft", "Reconciler", "Scheduler", "State"]),
 
   module("Server/ClusterTrust", ["Async", "BaseEncoding", "Codec", "Digests", "Linux", "TLS", "Transport"]),
   module(

@@ -32,7 +32,31 @@ extension Replica {
       reports.limitTimes(to: instant.wall)
       entry = .allocationClientUpdates(reports)
     }
-    if let failure = formatFailure(entry) { return failure }
+    if case .planResult(let plan) = entry, plan.records != nil || plan.templateOrders != nil {
+      // Every member reads what the log holds already.
+      if state.reader.logFormat >= JobRecords.logFormat { return append(entry, token: token, at: instant) }
+      if !allRead(JobRecords.logFormat) { return enqueueWithoutRecords(plan, token: token, at: instant) }
+    }
+    return formatFailure(entry) ?? append(entry, token: token, at: instant)
+  }
+
+  /// While a server does not read the records, they stay in the leader's memory, and a plan's orders are an entry of their own.
+  private mutating func enqueueWithoutRecords(_ whole: PlanResult, token: UInt64?, at instant: Instant) -> ProposalFailure? {
+    var plan = whole
+    let records = plan.records.take().map { (JobKey(plan.namespace, plan.jobID), $0) }
+    let orders = plan.templateOrders.take()
+
+    let entry = LogEntry.planResult(plan)
+    if let failure = formatFailure(entry) ?? append(entry, unlogged: records, token: token, at: instant) { return failure }
+
+    guard var orders else { return nil }
+    orders.keepsDecisions = true
+    return enqueue(.templateOrders(orders), token: nil, at: instant)
+  }
+
+  private mutating func append(
+    _ entry: LogEntry, unlogged: (job: JobKey, changes: RecordChanges)? = nil, token: UInt64?, at instant: Instant
+  ) -> ProposalFailure? {
     let bytes = entry.encoded(at: instant.wall)
     guard bytes.count <= configuration.maximumEntryBytes else {
       return .tooLarge(bytes: bytes.count, limit: configuration.maximumEntryBytes)
@@ -40,9 +64,11 @@ extension Replica {
     let index = core.last.index + UInt64(unproposed.count) + 1
     let observed: StateReader? = configuration.observer == nil ? nil : state.reader
     let began: Int64 = measuredTime
+    let earlier: JobRecords? = unlogged.flatMap { state.reader.job($0.job)?.records }
     switch state.apply(entry, index: index + state.reader.indexOffset, time: instant.wall) {
     case .failure(let error): return .refused(error)
-    case .success(let changes):
+    case .success(var changes):
+      if let unlogged { state.remember(unlogged.changes, over: earlier, of: unlogged.job, &changes) }
       measure(.applied(entry), since: began)
       if let observed { configuration.observer?(entry, observed, state.reader) }
       unproposed.append(Proposal(kind: entry.kind, bytes: bytes))
@@ -248,6 +274,7 @@ extension Replica {
 
   private mutating func beginLeading() {
     leadingTerm = core.term
+    state.forgetUnloggedRecords()
     beginDuties()
     output.notices.append(Notice(.info, "became the leader in term \(core.term)"))
   }
@@ -269,6 +296,7 @@ extension Replica {
     }
     if !undecided.isEmpty { undecidedUntil = last.monotonic + configuration.proposalTimeout }
     rewind()
+    state.forgetUnloggedRecords()
   }
 
   /// What is applied ahead has not happened, but for what is committed of it.

@@ -8,7 +8,7 @@ internal import State
 extension Replica {
   mutating func noteClockStep(_ step: Nanoseconds) {
     output.notices.append(Notice(.warning, "the wall clock jumped by \(step)"))
-    duties.shift(by: step)
+    duties.shift(by: step, state.reader)
 
     if isLeading { uncorrectedStep = (uncorrectedStep ?? .zero) + step }
   }
@@ -35,7 +35,7 @@ extension Replica {
     if !state.reader.time.isAhead(of: now) {
       var trial: State = state
       let changes: Changes? = try? trial.apply(entry, index: state.reader.index + 1, time: now).get()
-      if changes?.records.isEmpty != false { return true }
+      if changes?.records.isEmpty != false, changes?.instances == nil { return true }
     }
 
     if let failure = enqueue(entry, token: nil, at: instant) {

@@ -108,7 +108,7 @@ public struct DryRun: Sendable {
 
   private var isPaused: Bool { cluster.state.reader.schedulerConfiguration.pauseEvalBroker }
 
-  /// The scheduler's reasons, and those that it has no part in: its own pause, what holds up a drain, and lost disks.
+  /// The scheduler's reasons, and those that it has no part in: its own pause, and lost disks.
   private func allWaits(after result: SchedulingResult, of key: JobKey) -> Waits {
     var waits: Waits = result.waits
     if isPaused {
@@ -117,10 +117,6 @@ public struct DryRun: Sendable {
 
     let state: StateReader = cluster.state.reader
     guard let job = state.job(key) else { return waits }
-
-    for (group, refusals) in DrainStep(of: job, state).refusals.byGroup {
-      for refusal in refusals { waits.add(refusal, to: group) }
-    }
 
     // A planned version that does not require the disk ends the wait.
     for record in state.allocations(ofJob: key) where !record.value.isTerminal {

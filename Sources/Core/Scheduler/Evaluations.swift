@@ -22,5 +22,7 @@ extension Evaluation {
 }
 
 extension Job {
+  var storedKey: JobKey { JobKey(namespace ?? "default", id) }
+
   var effectivePriority: Int { priority ?? 50 }
 }

@@ -15,7 +15,7 @@ package struct Evidence {
   /// A dependency is decided by the job and its allocations.
   package func includes(_ job: JobKey) -> Bool { prerequisites.contains(job) }
 
-  /// The next attempt goes on from one that has failed, or whose delay is running.
+  /// The reconciler reads the allocations that the instances name.
   package func includes(_ allocation: StoredAllocation) -> Bool {
     guard let job = state.job(allocation.jobKey) else { return false }
     if !job.spec.value.isLongRunning { return isBatchResult(allocation, of: job) }
@@ -23,30 +23,12 @@ package struct Evidence {
 
     // A system job's next attempt runs on the same node or nowhere.
     if job.spec.value.type == .system, state.node(allocation.nodeID) == nil { return false }
-
     if allocation.runs(job.spec.value), DeviceFaults.wasExcused(allocation) { return true }
-    if job.spec.value.type == .system, allocation.isCauseOfOpenHalt(state) { return true }
-    if wasLastWriterInRollout(allocation) { return true }
 
-    guard allocation.nextAllocation.isNone, allocation.desiredStatus == .run else { return false }
-    if state.evaluation(allocation.followupEvalID)?.value.status == .pending { return true }
-
-    guard allocation.clientStatus == .failed else { return false }
-
-    // No attempt goes on with a version that the job no longer keeps, unless a failed deployment still holds its instance to it.
-    return job.versions.contains { allocation.runs($0.spec.value) }
-      || state.currentDeployment(ofJob: job.key)?.status == .failed
-  }
-
-  /// Rule 3: data is not handed to an older version unasked, and only its last writer says which version has had it.
-  private func wasLastWriterInRollout(_ allocation: StoredAllocation) -> Bool {
-    guard allocation.group?.writesLastingData == true, !allocation.isStandby, allocation.nextAllocation.isNone,
-      let deployment = state.currentDeployment(ofJob: allocation.jobKey), deployment.status != .successful
-    else { return false }
-
-    let instance = Instance(allocation)
-    return !state.allocations(ofJob: allocation.jobKey).lazy.map(\.value).contains {
-      $0.createIndex > allocation.createIndex && Instance($0) == instance && !$0.isStandby && !$0.isCanary
+    // Until its adoption, any allocation that has ended by itself may be the last of its instance.
+    guard let records = job.records else { return !allocation.isServerTerminal && allocation.nextAllocation.isNone }
+    return records.places(of: allocation, in: job.spec.value).contains { group, place in
+      records.groups[group]?.instances[place]?.value.allocations.contains(allocation.id) == true
     }
   }
 

@@ -1,25 +1,41 @@
 import Codec
+import Model
+import State
 
 /// The allocations of one job that will exist once the plan is applied, counted by node and group so that ranking a group does
 /// not visit the allocations of all the others.
 struct PresentAllocations: Sendable {
-  private var places: [Identifier: (slot: Int, group: String)] = [:]
+  /// The groups that the target has renamed, by their former names.
+  var renamed: [String: String] = [:]
+
+  /// Nil if the job has no live allocation.
+  private var owner: (job: JobKey, state: Shared<StateReader>)?
+  private var removed: Set<Identifier> = []
   private var countBySlot: [Int: Int] = [:]
   private var countByGroupAndSlot: [String: [Int: Int]] = [:]
 
-  var isEmpty: Bool { places.isEmpty }
+  init() {}
 
-  func contains(_ id: Identifier) -> Bool { places[id] != nil }
-
-  func group(of id: Identifier) -> String? { places[id]?.group }
-
-  mutating func insert(_ id: Identifier, slot: Int, group: String) {
-    places[id] = (slot, group)
-    count(1, slot: slot, group: group)
+  /// The caller counts the stored allocations before it asks for `occupants`.
+  init(of job: JobKey, _ state: StateReader) {
+    if state.activity[job]?.liveAllocations ?? 0 > 0 { owner = (job, Shared(state)) }
   }
 
-  mutating func remove(_ id: Identifier) {
-    if let place = places.removeValue(forKey: id) { count(-1, slot: place.slot, group: place.group) }
+  /// Whether no stored allocation is present.
+  var isEmpty: Bool { owner == nil }
+
+  /// Whether a stored allocation is the job's, and stays.
+  func contains(_ id: Identifier) -> Bool {
+    guard let owner, let allocation = owner.state.value.allocation(id) else { return false }
+    return !allocation.value.isTerminal && allocation.value.jobKey == owner.job && !removed.contains(id)
+  }
+
+  mutating func remove(_ allocation: StoredAllocation, _ columns: NodeColumns) {
+    guard contains(allocation.id) else { return }
+    removed.insert(allocation.id)
+
+    guard let slot = columns.slot(of: allocation.nodeID) else { return }
+    count(-1, slot: slot, group: renamed[allocation.groupName] ?? allocation.groupName)
   }
 
   /// For each node, how many allocations there belong to `group` and how many to the job's other groups.
@@ -34,7 +50,6 @@ struct PresentAllocations: Sendable {
     return occupants
   }
 
-  /// Counts allocations without remembering their ids.
   mutating func count(_ amount: Int, slot: Int, group: String) {
     countBySlot[slot, default: 0] += amount
     countByGroupAndSlot[group, default: [:]][slot, default: 0] += amount

@@ -39,40 +39,18 @@ public enum Scheduler {
     var sameBits: RandomBits = random
     var run: SchedulingRun = .init(evaluation, in: context, shouldStop: shouldStop)
     var result: SchedulingResult = run.decide(random: &random)
-    assert(isSameWithoutScope(result, of: evaluation, in: context, random: sameBits) || shouldStop())
 
     let lacksCapacity: Bool = result.waits.byGroup.values.joined().contains { $0.capacityShortage != nil }
     guard lacksCapacity, !context.reservations.isEmpty else { return result }
 
     // Reserved capacity looks used. Only a run without the reservations tells whether they are the cause.
     let unreserved: SchedulingContext = .init(
-      cluster: context.cluster, reservations: [], reservedQuota: [], scope: context.scope)
+      cluster: context.cluster, reservations: [], reservedQuota: [], ledgers: context.ledgers)
     run = .init(evaluation, in: unreserved, shouldStop: shouldStop)
     result.attribute(to: context.reservations, without: run.decide(random: &sameBits))
     return result
   }
 
-  /// With a higher count, the assertion would cost what the scope saves.
-  private static let largestCountCheckedWithoutScope: Int = 64
-
-  private static func isSameWithoutScope(
-    _ result: SchedulingResult, of evaluation: Evaluation, in context: SchedulingContext, random: RandomBits
-  ) -> Bool {
-    guard let scope = context.scope, scope.groups.values.contains(where: { $0.omitted > 0 }),
-      let job = context.cluster.state.reader.job(evaluation.jobKey)?.spec.value,
-      job.taskGroups.allSatisfy({ $0.count ?? 1 <= largestCountCheckedWithoutScope })
-    else { return true }
-
-    var unscoped = context
-    unscoped.scope = nil
-    var random = random
-    var run = SchedulingRun(evaluation, in: unscoped) { false }
-    let whole = run.decide(random: &random)
-
-    return whole.plan == result.plan && whole.annotations == result.annotations
-      && whole.isReplacing == result.isReplacing
-      && whole.waits.byGroup.mapValues { $0.map(\.code) } == result.waits.byGroup.mapValues { $0.map(\.code) }
-  }
 }
 
 extension SchedulingRun {
@@ -90,13 +68,4 @@ extension SchedulingRun {
     return deployment.status == .initializing ? begin(deployment, random: &random) : schedule(random: &random)
   }
 
-  /// Schedules by the job's type. Stopping is the same for all.
-  mutating func scheduleByType(random: inout RandomBits) -> SchedulingResult {
-    let type: JobType = job?.value.type ?? JobType(rawValue: evaluation.type)
-    if let job, job.value.stop != true, type == .system || type == .sysbatch {
-      withholdReservations(whilePlacing: job.value.taskGroups)
-      return scheduleOnJoiningNode(job, random: &random) ?? scheduleOnEveryNode(job, random: &random)
-    }
-    return scheduleByCount(random: &random)
-  }
 }

@@ -1,4 +1,5 @@
 public import Codec
+import Reconciler
 public import State
 
 /// What the leader's configuration has switched on.
@@ -36,6 +37,6 @@ public struct SchedulingContext {
   let reservations: [Reservation]
   /// The same of its quota.
   let reservedQuota: [QuotaReservation]
-  /// Nil if the whole job has to be read.
-  var scope: EvaluationScope?
+  /// By group; empty if the whole job has to be read.
+  var ledgers: [String: Ledger]
 }

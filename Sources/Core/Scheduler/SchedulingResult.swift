@@ -1,5 +1,6 @@
-import Codec
+package import Codec
 public import Model
+package import Reconciler
 public import State
 
 /// What one run of the scheduler decided.
@@ -15,17 +16,22 @@ public struct SchedulingResult: Sendable {
   /// Why allocations are still missing once the plan is applied.
   package var waits: Waits
   let placedGroups: Set<String>
-  /// Whether a change of one of the job's allocations may let a replacement go on.
-  public let isReplacing: Bool
-  /// False if only one node was looked at.
-  public internal(set) var coversWholeJob: Bool = true
+  /// The allocations whose capacity a replacement that has found no node could take over.
+  let outgoing: [Shared<StoredAllocation>]
+  /// The job's deployment has to fail. The leader proposes that instead of the plan, and evaluates the job again.
+  package let deploymentFailure: DeploymentFailureCause?
+  /// When the job needs another look that no evaluation is stored for.
+  package let wakeAt: Timestamp?
+  let problem: String?
 
   /// The evaluation that was worked on, as it is now.
   public var evaluation: Evaluation { plan.evaluations.first ?? Evaluation() }
 
   /// What is wrong with the plan; nil if it keeps the scheduler's invariants. Such a plan must not be proposed.
   public var brokenInvariant: String? {
-    for (group, count) in evaluation.queuedAllocations where coversWholeJob && count > 0 && waits[group].isEmpty {
+    if let problem { return problem }
+
+    for (group, count) in evaluation.queuedAllocations where count > 0 && waits[group].isEmpty {
       return "group \"\(group)\" lacks allocations without a wait reason"
     }
 
@@ -36,16 +42,21 @@ public struct SchedulingResult: Sendable {
     return nil
   }
 
-  /// Whether the plan places or changes an allocation, completes a deployment, or sets the timer for the next step of one.
+  /// Whether the plan does something that an evaluation has to answer for: it places or changes an allocation, begins a
+  /// deployment, or decides a dependency.
   public var advances: Bool {
-    !plan.placements.isEmpty || !plan.changes.isEmpty || plan.deploymentUpdates.contains { $0.status == .successful }
-      || plan.evaluations.dropFirst().contains { $0.triggeredBy == .rollingUpdate }
+    !plan.placements.isEmpty || !plan.changes.isEmpty || plan.deployment?.createIndex == 0 || plan.dependencies != nil
+  }
+
+  /// Whether the plan changes anything besides evaluations.
+  package var changesState: Bool {
+    advances || plan.records != nil || plan.templateOrders != nil || plan.deployment != nil
+      || !plan.deploymentUpdates.isEmpty || !plan.desiredTotals.isEmpty
   }
 
   /// Whether the plan does no more than leave this evaluation blocked.
   func onlyRepeats(_ blocked: Evaluation) -> Bool {
-    guard plan.placements.isEmpty, plan.changes.isEmpty, plan.dependencies == nil else { return false }
-    guard plan.deployment == nil, plan.deploymentUpdates.isEmpty, plan.desiredTotals.isEmpty else { return false }
+    guard !changesState else { return false }
     guard plan.evaluations.count == 1, evaluation.status == .blocked else { return false }
 
     return evaluation.queuedAllocations == blocked.queuedAllocations

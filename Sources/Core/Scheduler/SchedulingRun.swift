@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Reconciler
 import State
 
 /// One evaluation being worked on: what has been decided so far and what of the nodes is still free.
@@ -11,8 +12,8 @@ struct SchedulingRun {
   /// The deployment to go by: the job's latest, unless that is a rollout's and has not begun.
   var latestDeployment: Deployment?
   let state: StateReader
-  /// Nil if the run reads the whole job.
-  let scope: EvaluationScope?
+  /// The leader's, by group.
+  let ledgers: [String: Ledger]
   let now: Timestamp
   /// Whether nobody waits for the result any more.
   let shouldStop: () -> Bool
@@ -24,23 +25,24 @@ struct SchedulingRun {
   var queued: [String: Int] = [:]
   var classEligibility: [String: Bool] = [:]
   var escapesClasses = false
-  var present: PresentAllocations = PresentAllocations()
+  var present: PresentAllocations
+  /// The allocations that the plan has placed since the reconciler was last told, by group.
+  var answers: [String: PlacementAnswer] = [:]
+  /// For a job that runs on every node, what its placements have met, by group.
+  var nodePlacements: [String: NodePlacement] = [:]
   /// Nil unless it is a system or sysbatch job with `distinct_hosts` or `distinct_property`.
   var distinctPlaces: DistinctPlaces?
   /// Allocations that the plan stops, those of other jobs that it preempts included.
   var stopped: Set<Identifier> = []
   /// The allocations whose update the budget has permitted, but whose replacements have found no node.
   var unplacedUpdates: [StoredAllocation] = []
+  /// The allocations whose capacity a replacement that has found no node could take over.
+  var outgoing: [Shared<StoredAllocation>] = []
+  /// Nil until the reconciler has run.
+  var outcome: Reconciler.Outcome?
   /// The allocations that are to be replaced together. The plan is used only if it stops them all.
   var swapped: Set<Identifier> = []
-  /// The allocations that are unknown once the plan is applied, by the number in their names.
-  private(set) var disconnected: [Int: [Shared<StoredAllocation>]] = [:]
   let features: ClusterFeatures
-  var standbys: StandbyList = .init()
-  /// Whether a replacement waits for something that no timer announces.
-  var isReplacing: Bool = false
-  /// The trigger of the evaluation that waits for what finds no place.
-  var waitTrigger: EvaluationTrigger = .queuedAllocs
   /// The groups that a dependency keeps from starting.
   var heldGroups: Set<String> = []
   var waits: Waits = .init()
@@ -50,6 +52,9 @@ struct SchedulingRun {
   /// Why the evaluation fails.
   var failure: String?
   let reservations: [Reservation]
+  private var hasWithheldReservations: Bool = false
+  /// How many allocations of each group stay on their version because of a reservation.
+  var keptTimeLimits: [String: UInt64] = [:]
   /// Nil unless a quota limits the job.
   var quota: QuotaLedger?
   /// It only finds out where the job's next allocation, or its gang, would go.
@@ -65,15 +70,13 @@ struct SchedulingRun {
 
   var columns: NodeColumns { use.columns }
 
-  /// The job's allocations, without those of the instances that `scope` omits.
-  var allocationsInScope: [Shared<StoredAllocation>] { scope?.allocations ?? state.allocations(ofJob: key) }
-
   init(_ evaluation: Evaluation, in context: SchedulingContext, shouldStop: @escaping () -> Bool) {
     self.evaluation = evaluation
     self.shouldStop = shouldStop
     key = evaluation.jobKey
     state = context.cluster.state.reader
-    scope = context.scope
+    ledgers = context.ledgers
+    present = PresentAllocations(of: key, state)
     now = context.cluster.now
     use = NodeUse(context.cluster.state.columns)
     reservations = context.reservations
@@ -81,7 +84,7 @@ struct SchedulingRun {
 
     job = state.job(key)?.spec
     latestDeployment = state.latestDeployment(ofJob: key)?.value
-    quota = job.flatMap { QuotaLedger($0.value, state, reserved: context.reservedQuota, scope: context.scope) }
+    quota = job.flatMap { QuotaLedger($0.value, state, reserved: context.reservedQuota, ledgers: context.ledgers) }
 
     plan.evaluationID = evaluation.id
     plan.namespace = key.namespace
@@ -90,8 +93,8 @@ struct SchedulingRun {
   }
 
   /// - Parameter columns: the nodes as they may be later, without what is reserved for other jobs.
-  init(probing evaluation: Evaluation, in cluster: ClusterSnapshot, scope: EvaluationScope?, on columns: NodeColumns) {
-    self.init(evaluation, in: SchedulingContext(cluster: cluster, reservations: [], reservedQuota: [], scope: scope)) {
+  init(probing evaluation: Evaluation, in cluster: ClusterSnapshot, ledgers: [String: Ledger], on columns: NodeColumns) {
+    self.init(evaluation, in: SchedulingContext(cluster: cluster, reservations: [], reservedQuota: [], ledgers: ledgers)) {
       false
     }
     isProbe = true
@@ -101,7 +104,8 @@ struct SchedulingRun {
 
   /// Takes the reserved capacity out of the nodes, but for what these groups can use as backfill.
   mutating func withholdReservations(whilePlacing groups: [TaskGroup]) {
-    guard let job, !reservations.isEmpty, !groups.isEmpty else { return }
+    guard let job, !reservations.isEmpty, !groups.isEmpty, !hasWithheldReservations else { return }
+    hasWithheldReservations = true
 
     let limits: [Nanoseconds] = groups.compactMap(\.maxRunDuration)
     let end: Timestamp? = limits.count == groups.count ? limits.max().map { now + $0 } : nil
@@ -109,8 +113,6 @@ struct SchedulingRun {
   }
 
   // MARK: What can be asked of nodes
-
-  func condition(of node: Identifier) -> GroupReconciler.NodeCondition { state.condition(ofNode: node) }
 
   /// The algorithm of the job's pool, or the region's.
   func usesSpreadAlgorithm(_ job: Job) -> Bool {
@@ -138,47 +140,15 @@ struct SchedulingRun {
     // One that has ended keeps the status that its client reported.
     if !allocation.value.isClientTerminal { change.clientStatus = reason.clientStatus }
     plan.changes.append(change)
-    present.remove(allocation.value.id)
+    present.remove(allocation.value, columns)
     quota?.give(allocation.value, isLost: change.clientStatus == .lost)
   }
 
-  /// Nobody will report the end of an allocation whose node is down or gone.
-  mutating func stop(_ allocation: Shared<StoredAllocation>, unlessLost reason: StopReason) {
-    switch condition(of: allocation.value.nodeID) {
-    case .down: stop(allocation, .nodeLost)
-    case .gone: stop(allocation, .nodeGone)
-    case .available: stop(allocation, reason)
-    }
-  }
-
-  /// The node is not heard of; the allocation may come back.
-  mutating func markUnknown(_ allocation: Shared<StoredAllocation>) {
+  mutating func change(_ id: Identifier, _ edit: (inout AllocationChange) -> Void) {
     var change = AllocationChange()
-    change.id = allocation.value.id
-    change.clientStatus = .unknown
+    change.id = id
+    edit(&change)
     plan.changes.append(change)
-    noteDisconnected(allocation)
-  }
-
-  /// Nobody will report the end of what is stopping on a node that is down. Drains, dependencies and `max_running` would wait
-  /// for it without end.
-  private mutating func loseStoppingAllocations() {
-    let alreadyLost: Set<Identifier> = Set(plan.changes.lazy.filter { $0.clientStatus == .lost }.map(\.id))
-
-    for record in allocationsInScope where !record.value.isClientTerminal {
-      let id: Identifier = record.value.id
-      guard record.value.isServerTerminal || stopped.contains(id), !alreadyLost.contains(id) else { continue }
-      guard state.contact(withNode: record.value.nodeID) == .down, !isNeverGivenUp(record.value) else { continue }
-
-      var change: AllocationChange = .init()
-      change.id = id
-      change.clientStatus = .lost
-      plan.changes.append(change)
-    }
-  }
-
-  private mutating func noteDisconnected(_ allocation: Shared<StoredAllocation>) {
-    disconnected[Int(allocation.value.nameIndex), default: []].append(allocation)
   }
 
   mutating func updateInPlace(_ allocation: Shared<StoredAllocation>) {
@@ -192,8 +162,22 @@ struct SchedulingRun {
     takeGrowth(of: allocation.value, for: group)
   }
 
-  mutating func place(_ placement: Placement, group: TaskGroup, choice: GroupRanking.Choice) {
+  /// - Parameter name: what the target calls the group.
+  mutating func place(
+    _ placement: Placement, for request: PlacementRequest, in name: String, group: TaskGroup, choice: GroupRanking.Choice
+  ) {
     var placement = placement
+    placement.group = request.groupIndex
+    placement.nameIndex = request.nameIndex
+    if request.job.value.version != plan.jobVersion { placement.jobVersion = request.job.value.version }
+    if let previous = request.previous { placement.previous = previous.value.id }
+    placement.canary = request.isCanary
+    placement.rescheduleTracker = request.rescheduleTracker
+    placement.outsideDeployment = !request.isDeployed
+    placement.isStandby = request.isStandby
+
+    if let reason = request.stopReason, let previous = request.previous { stop(previous, reason) }
+
     let node = columns.ids[choice.slot]
     if let known = nodePlaces[node] {
       placement.node = known
@@ -210,16 +194,16 @@ struct SchedulingRun {
     placement.preempted = choice.victims.map(\.value.id)
     for victim in choice.victims { preempt(victim, for: placement.id) }
     plan.placements.append(placement)
-    placedGroups.insert(group.name)
+    placedGroups.insert(name)
+    answers[name, default: PlacementAnswer()].placed.append((request.place, placement.id, node))
     if !choice.victims.isEmpty { use.evict(placement.preempted, slot: choice.slot) }
     use.take(choice.demand, holdings: choice.holdings, slot: choice.slot, incumbent: choice.takenOver)
-    present.insert(placement.id, slot: choice.slot, group: group.name)
+    present.count(1, slot: choice.slot, group: name)
     if quota != nil, !placement.isStandby, !placement.canary {
       let instance = instance(placement.nameIndex, of: group, on: node)
       quota?.inheritDisk(of: instance)
     }
     if !placement.isStandby, let amounts = quota?.amounts(of: group, grants: placement.grants) { quota?.take(amounts) }
-    if placement.isStandby { standbys.isPreparing = true }
   }
 
   /// Ends an allocation of another job, which gets an evaluation of its own.
@@ -255,33 +239,24 @@ struct SchedulingRun {
     }
   }
 
+  /// For a rehearsal, which has no ledgers.
   mutating func notePresent(_ allocations: [Shared<StoredAllocation>]) {
     for allocation in allocations where !allocation.value.isTerminal {
       guard let slot = columns.slot(of: allocation.value.nodeID) else { continue }
-      present.insert(allocation.value.id, slot: slot, group: allocation.value.groupName)
-      if allocation.value.clientStatus == .unknown { noteDisconnected(allocation) }
-    }
-  }
-
-  mutating func noteOmittedInstances() {
-    for (name, group) in scope?.groups ?? [:] {
-      for (node, count) in group.omittedByNode where count > 0 {
-        if let slot = columns.slot(of: node) { present.count(count, slot: slot, group: name) }
-      }
+      present.count(1, slot: slot, group: allocation.value.groupName)
     }
   }
 
   // MARK: Metrics
 
-  /// - Parameter slots: the nodes to count; nil for all.
-  func availability(_ selection: NodeSelection, among slots: Range<Int>? = nil, into metric: inout AllocMetric) {
+  func availability(_ selection: NodeSelection, into metric: inout AllocMetric) {
     let columns = columns
     // Local references: reading a column through the struct costs a call each time.
     let (flags, places) = (columns.flags, columns.datacenter)
     var byDatacenter = [Int](repeating: 0, count: columns.datacenters.names.count)
     var inPool = 0
     let pool = selection.pools(columns)
-    for slot in slots ?? flags.indices where flags[slot].isSuperset(of: .candidate) && !flags[slot].contains(.draining)
+    for slot in flags.indices where flags[slot].isSuperset(of: .candidate) && !flags[slot].contains(.draining)
     {
       guard pool.contains(slot) else { continue }
       inPool += 1
@@ -375,22 +350,19 @@ struct SchedulingRun {
   /// Ends the evaluation: complete, or, where something found no place, with one that waits for room. An evaluation that
   /// waited already goes on waiting itself.
   mutating func finish(followUps: [Evaluation], random: inout RandomBits) -> SchedulingResult {
-    loseStoppingAllocations()
-    holdBackReplacements()
-    let followUps: [Evaluation] = followUps + followUp(standbys.retries, random: &random)
     // The job's specification, which is what the reconcilers see, does not have it.
-    plan.deployment?.jobModifyIndex = state.job(key)?.modifyIndex ?? 0
+    if plan.deployment?.createIndex == 0 { plan.deployment?.jobModifyIndex = state.job(key)?.modifyIndex ?? 0 }
     var done: Evaluation = finishedEvaluation
     var blocked: Evaluation?
     if !failed.isEmpty || blockedDescription != nil {
       let other: String? = failed.isEmpty ? blockedDescription : nil
-      if evaluation.triggeredBy == waitTrigger, evaluation.nodeID.isNone, failure == nil {
+      if evaluation.triggeredBy == .queuedAllocs, evaluation.nodeID.isNone, failure == nil {
         done.status = .blocked
         done.statusDescription = other ?? "waits for capacity for the remaining placements"
         done.classEligibility = classEligibility
         done.escapedComputedClass = escapesClasses
       } else {
-        var waiting = successor(waitTrigger, random: &random)
+        var waiting = successor(.queuedAllocs, random: &random)
         waiting.status = .blocked
         waiting.statusDescription = other ?? "created to place remaining allocations"
         waiting.classEligibility = classEligibility
@@ -434,19 +406,12 @@ struct SchedulingRun {
     return SchedulingResult(
       plan: plan, annotations: annotations, placementMetrics: placementMetrics, waits: waits,
       placedGroups: placedGroups,
-      isReplacing: isReplacing)
+      outgoing: outgoing, deploymentFailure: outcome?.failure, wakeAt: outcome?.wakeAt,
+      problem: outcome?.brokenInvariant)
   }
 }
 
 extension StateReader {
-  func condition(ofNode id: Identifier) -> GroupReconciler.NodeCondition {
-    guard let record = node(id) else { return .gone }
-    switch record.value.status {
-    case .down, .disconnected: return .down(Timestamp(nanoseconds: record.value.statusUpdatedAt * 1_000_000_000))
-    case .initializing, .ready: return .available
-    }
-  }
-
   /// Whether the job's version is what a failed deployment has gone back to. That one has proven itself before, and
   /// canaries of it would only keep the failed one running until somebody promotes them.
   func isReturn(_ job: Job, after latest: Deployment?) -> Bool {

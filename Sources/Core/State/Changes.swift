@@ -44,6 +44,8 @@ public struct Changes: Sendable {
   var serviceKeys: [ServiceKey] = []
   /// The jobs with an allocation on a node whose `NodeContact` has changed; perhaps repeatedly.
   var jobsWithChangedContact: [JobKey] = []
+  /// What a plan has changed in its job's rollouts and instances.
+  public internal(set) var instances: (job: JobKey, changes: RecordChanges)?
   /// The tables that changed.
   public internal(set) var tables: TableSet = []
 

@@ -204,7 +204,6 @@ public struct StateDecoder: Sendable {
   public consuming func finish() throws(CodecError) -> State {
     guard sawHeader, sawEnd else { throw CodecError(offset: 0, problem: "the snapshot is cut off") }
     AllocationTable.indexAll(in: &state.reader)
-    if state.reader.logFormat < State.rolloutRecordFormat { state.rebuildRolloutRecords() }
     return state
   }
 

@@ -63,17 +63,17 @@ public struct State: Sendable {
     var changes = Changes(index: index, entryKind: entry.kind)
     let format = entry.format
 
-    var jobsBeforeRebuild: OrderedTable<JobKey, StoredJob>?
-    if reader.logFormat < Self.rolloutRecordFormat, format >= Self.rolloutRecordFormat {
-      jobsBeforeRebuild = reader.jobs
-      rebuildRolloutRecords()
+    var jobsWithRecords: OrderedTable<JobKey, StoredJob>?
+    if reader.logFormat < JobRecords.logFormat, format >= JobRecords.logFormat {
+      jobsWithRecords = reader.jobs
+      forgetUnloggedRecords()
     }
 
     do throws(StateError) {
       try apply(entry, &changes)
     } catch {
       (reader.index, reader.time) = before
-      if let jobsBeforeRebuild { reader.jobs = jobsBeforeRebuild }
+      if let jobsWithRecords { reader.jobs = jobsWithRecords }
       return .failure(error)
     }
     reader.logFormat = max(reader.logFormat, format)
@@ -309,12 +309,6 @@ public struct State: Sendable {
     }
     countStandby(old?.value, allocation)
     if let old, !old.value.isTerminal, allocation.isTerminal, !allocation.isStandby { leaveDeployment(allocation) }
-    if let old, !old.value.isTerminal,
-      allocation.isTerminal || allocation.job.value.version != old.value.job.value.version
-        || old.value.deploymentStatus?.healthy == false
-    {
-      recordInstance(leftBy: old.value, because: allocation.stopReason)
-    }
     account(old?.value, allocation, &changes)
     count(old?.value, allocation, key, &changes)
     changes.records.append(.allocation(record))
@@ -388,7 +382,6 @@ public struct State: Sendable {
   mutating func removeNode(_ id: Identifier, _ changes: inout Changes) {
     guard let old = reader.nodes.remove(id) else { return }
     columns.remove(id)
-    forgetInstances(onNode: id)
     indexName(of: id, from: old.value.name, to: nil)
     indexCSIPlugins(of: id, from: old, to: nil)
     changes.records.append(.nodeRemoved(old))

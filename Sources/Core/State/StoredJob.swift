@@ -77,13 +77,10 @@ public struct StoredJob: Sendable {
   public internal(set) var keptVersions = State.keptJobVersions
   /// Nil if the current version waits for nothing.
   public internal(set) var dependencies: Shared<DependencyProgress>?
-  /// The last rollout of each group. Empty until all servers read log format 6.
-  public internal(set) var rollouts: [String: Rollout] = [:]
-  /// What has been decided about template values.
-  public internal(set) var valueRollouts: [ValueRollout] = []
-  /// The version with which an instance was last available, from when that allocation ends or is updated in place until the next
-  /// successful deployment.
-  public internal(set) var lastAvailableVersions: OrderedTable<Instance, UInt64> = .init()
+  /// Its rollouts and instances; nil until a plan has written them.
+  public internal(set) var records: JobRecords?
+  /// Empty once it has `records` in the log.
+  public internal(set) var format6: Format6Rollouts = .init()
 
   /// The current version's specification.
   public var spec: Shared<Job> { versions[0].spec }
@@ -115,6 +112,9 @@ public struct StoredJob: Sendable {
   public var provenVersions: [Version] {
     [versions.first(where: \.isPromoted), versions.first(where: \.stable)].compactMap(\.self)
   }
+
+  /// What ran before this version does not come back.
+  package var lastStoppedVersion: UInt64? { versions.first { $0.spec.value.stop == true }?.spec.value.version }
 
   /// The version with this number.
   public func version(_ number: UInt64) -> Version? { versions.first { $0.spec.value.version == number } }

@@ -87,7 +87,7 @@ final class GroupStatus {
     }
 
     if all.contains(where: { $0.value.condition.templates != nil }) {
-      judge(TemplateTurns(group, of: job.spec.value, withStandbys, state))
+      judge(rollout: TemplateRollouts.progress(inGroup: group.name, of: job.key, withStandbys.map(\.value), state))
     }
 
     counts.reason = condition?.text() ?? ""
@@ -446,8 +446,8 @@ final class GroupStatus {
   }
 
   /// A rollout of templates is the cause of what else is wrong, so it has the last word.
-  private func judge(_ turns: TemplateTurns) {
-    guard let (text, haltedBy) = turns.progress else { return }
+  private func judge(rollout: (text: String, haltedBy: Identifier?)?) {
+    guard let (text, haltedBy) = rollout else { return }
     isChanging = true
     let severity: Severity = haltedBy == nil ? .rollout : .impaired
     let hasOtherCause: Bool = haltedBy == nil || counts.waitReason == .disk

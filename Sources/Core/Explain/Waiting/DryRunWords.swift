@@ -47,12 +47,7 @@ extension SchedulingResult {
 extension StoredJob {
   /// Why groups cannot begin to leave their draining nodes. Waiting for one's own previous move is no news.
   public func drainWarnings(_ state: StateReader) -> [String] {
-    let step: DrainStep = .init(of: self, state)
-    let moving: Set<String> = Set(step.moves.compactMap { state.allocation($0)?.value.groupName })
     let words: WaitWords = .init(job: self, state: state)
-
-    return step.refusals.byGroup.sorted { $0.key < $1.key }.flatMap { group, refusals in
-      words.sentences(for: refusals.filter { $0.code != .disruptionBudget || !moving.contains(group) }, of: group)
-    }
+    return drainRefusals(state).byGroup.sorted { $0.key < $1.key }.flatMap { words.sentences(for: $1, of: $0) }
   }
 }

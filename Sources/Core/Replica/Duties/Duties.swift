@@ -23,13 +23,11 @@ package struct Duties: Sendable {
   var heartbeats: Heartbeats
   private(set) var queue: WaitQueue = .init()
   private(set) var dependencies: DependencyWatch = DependencyWatch()
-  var deployments = DeploymentWatch()
+  private var instances: InstanceWatch = .init()
   var drains = NodeDrains()
   var launches: PeriodicLaunches
   var garbage: GarbageCollection
   private var purged: PurgedJobs = PurgedJobs()
-  private var templates: TemplateRollouts = TemplateRollouts()
-  private var replacements: ReplacementWatch = .init()
   private var restarts: RestartGrants = .init()
   private var disks: DiskController = .init()
   /// Returns what is wrong with a plan. Tests replace it, because the scheduler makes no invalid plan on request.
@@ -53,22 +51,20 @@ package struct Duties: Sendable {
     queue = WaitQueue(whole)
     dependencies.begin(state)
     heartbeats.begin(state, now: now)
-    deployments.begin(state)
+    instances.begin(state)
     drains.begin(state)
     launches.begin(state, now: now)
     garbage.begin(now: now)
     purged.begin(state)
-    templates.begin(state)
-    replacements.begin(state)
     restarts.begin(state, now: now)
     disks.begin(state)
   }
 
   /// The wall clock was set: moves the timers that exist only here.
-  mutating func shift(by step: Nanoseconds) {
+  mutating func shift(by step: Nanoseconds, _ state: StateReader) {
+    instances.begin(state)
     heartbeats.shift(by: step)
     queue.shift(by: step)
-    deployments.shift(by: step)
     drains.shift(by: step)
     restarts.shift(by: step)
     garbage.shift(by: step)
@@ -78,6 +74,7 @@ package struct Duties: Sendable {
   mutating func rereadTimes(_ state: State, now: Timestamp) {
     queue = WaitQueue(state)
     launches.begin(state.reader, now: now)
+    instances.begin(state.reader)
   }
 
   /// Learns what an entry changed.
@@ -89,38 +86,27 @@ package struct Duties: Sendable {
       case .node(let node):
         heartbeats.note(node, state, now: now)
         drains.note(node)
-        deployments.note(node: node.value, state)
-        templates.note(node: node.value, state)
-        replacements.note(node: node.value, state)
       case .nodeRemoved(let node):
         heartbeats.forget(node.value.id)
         drains.forget(node.value.id)
-        replacements.note(node: node.value, state)
-      case .evaluation(let evaluation):
-        templates.note(JobKey(evaluation.value.namespace, evaluation.value.jobID))
-      case .deployment(let deployment):
-        deployments.note(deployment.value)
-        templates.note(JobKey(deployment.value.namespace, deployment.value.jobID))
-      case .deploymentRemoved(let id): deployments.forget(id)
       case .job(let key, let job):
         launches.note(key, job, now: now)
-        templates.note(key)
         drains.markDirty()
       case .jobRemoved(let key): launches.forget(key)
       case .allocation(let allocation), .allocationRemoved(let allocation):
         drains.markDirty()
-        deployments.note(allocation.value)
-        templates.note(allocation.value)
-        replacements.note(allocation.value)
         restarts.note(allocation.value, now: now)
       case .row(let row) where row.table == .csiVolumes || (row.table == .csiClaims && row.isRemoval):
         drains.markDirty()
       case .row(let row) where row.table == .hostVolumes: drains.markDirty()
-      case .row, .service, .serviceRemoved, .evaluationRemoved, .schedulerConfiguration: break
+      case .row, .service, .serviceRemoved, .evaluation, .evaluationRemoved, .deployment, .deploymentRemoved,
+        .schedulerConfiguration:
+        break
       }
     }
     for name in changes.deletedNamespaces { purged.note(deletedNamespace: name, state) }
     queue.note(changes, state, columns)
+    instances.note(changes, state)
     dependencies.note(changes, state)
 
   }
@@ -139,17 +125,9 @@ package struct Duties: Sendable {
     }
     // Drains, the scheduler and garbage collection all go by the disks.
     if let entry = disks.next(state.reader) { return .propose(entry) }
-    if deployments.isDue(now: now) {
-      let dryRun = DryRun(ClusterSnapshot(state, now: now, features: features), queue: queue)
-      if let entry = deployments.next(dryRun, random: &random) { return .propose(entry) }
-    }
     if let entry = restarts.next(state.reader, now: now) { return .propose(entry) }
-    if let entry = drains.next(state.reader, now: now, usesStandbys: features.usesStandbys, random: &random) {
+    if let entry = drains.next(state.reader, now: now, random: &random) {
       return .propose(entry)
-    }
-    if !templates.isQuiet {
-      let isQueueBusy: Bool = !queue.isQuiet && !state.reader.schedulerConfiguration.pauseEvalBroker
-      if let entry = templates.next(state.reader, isQueueBusy: isQueueBusy, random: &random) { return .propose(entry) }
     }
     switch launches.next(state.reader, now: now, random: &random) {
     case .launch(let launch)?: return .propose(.childJobLaunch(launch))
@@ -160,10 +138,13 @@ package struct Duties: Sendable {
     }
     if let action = dependencies.next(state.reader, now: now, random: &random) { return action }
     queue.advance(to: now)
-    if queue.isQuiet && replacements.isQuiet { return reap(state.reader, now: now) }
+    if queue.isQuiet && !instances.isDue(now: now) { return reap(state.reader, now: now) }
 
     let cluster: ClusterSnapshot = .init(state, now: now, features: features)
-    if let entry = replacements.next(in: cluster, &queue, random: &random) { return .propose(entry) }
+    if let entry = instances.next(in: cluster, &queue, random: &random) {
+      lastScheduled = nil
+      return .propose(entry)
+    }
 
     // An operator may have all evaluations wait.
     let isIdle: Bool = queue.isQuiet || state.reader.schedulerConfiguration.pauseEvalBroker
@@ -179,6 +160,13 @@ package struct Duties: Sendable {
     let began: Int64 = stopwatch()
     let result: SchedulingResult = Scheduler.schedule(
       attempt.evaluation, in: queue.context(for: job, in: cluster), random: &random)
+    // The evaluation stays in the queue, and sees the failure next.
+    if let cause = result.deploymentFailure, let deployment = cluster.state.reader.currentDeployment(ofJob: job),
+      deployment.isActive
+    {
+      return .propose(DeploymentWatch.failure(of: deployment, because: cause, DryRun(cluster, queue: queue), random: &random))
+    }
+
     switch queue.record(result, of: attempt, cluster.state.reader) {
     case .fruitless: return .proceed
     case .missedWakeUp: actions.append(.brokenInvariant("job \(job) was placed only by the periodic retry"))
@@ -192,7 +180,6 @@ package struct Duties: Sendable {
       return .propose(
         .evaluationUpdate(.init(refusing: attempt.evaluation, because: text, in: cluster, random: &random)))
     }
-    replacements.note(result, of: job)
 
     // The scheduler knows no clock: how long it took is written into what it has decided.
     var plan: PlanResult = result.plan
@@ -203,8 +190,8 @@ package struct Duties: Sendable {
 
   /// Whether `next` may have something.
   func areDue(now: Timestamp) -> Bool {
-    !actions.isEmpty || !deployments.isQuiet || !drains.isQuiet
-      || !queue.isQuiet || !dependencies.isQuiet || !templates.isQuiet || !replacements.isQuiet || !purged.isQuiet
+    !actions.isEmpty || !instances.isQuiet || !drains.isQuiet
+      || !queue.isQuiet || !dependencies.isQuiet || !purged.isQuiet
       || !disks.isQuiet || garbage.isForced
       || nextDeadline.map { $0 <= now } ?? false
   }
@@ -225,7 +212,7 @@ package struct Duties: Sendable {
       if let deadline, earliest.map({ deadline < $0 }) ?? true { earliest = deadline }
     }
     consider(queue.nextDeadline)
-    consider(deployments.nextDeadline)
+    consider(instances.nextDeadline)
     consider(dependencies.nextDeadline)
     consider(drains.nextDeadline)
     consider(restarts.nextDeadline)

@@ -5,7 +5,7 @@ internal import State
 
 /// Empties the nodes that are being drained.
 ///
-/// Services move as their disruption budgets allow (`DrainStep`).
+/// The reconciler moves services, as their disruption budgets allow.
 /// Batch and sysbatch allocations may go on until the deadline. When all of those are gone, system jobs go, unless they are
 /// ignored. At the deadline everything that is left goes at once, and batch allocations are not replaced. The drain is complete when the clients have reported that
 /// nothing runs any more, and its data has left (`DrainEnd`).
@@ -71,7 +71,7 @@ struct NodeDrains {
   }
 
   /// The next entry that a drain needs; nil when none does.
-  mutating func next(_ state: StateReader, now: Timestamp, usesStandbys: Bool = false, random: inout RandomBits)
+  mutating func next(_ state: StateReader, now: Timestamp, random: inout RandomBits)
     -> LogEntry?
   {
     if let entry = withdrawMoves(state, &random) { return entry }
@@ -133,11 +133,6 @@ struct NodeDrains {
       return .allocationTransitions(payload)
     }
     if !moving.isEmpty { return .allocationTransitions(Self.transitions(moving, state, &random)) }
-    if case let chosen = services(state, usesStandbys: usesStandbys), !chosen.isEmpty {
-      var payload: AllocationTransitions = Self.transitions(chosen, state, &random)
-      if usesStandbys { payload.transition.prepare = true }
-      return .allocationTransitions(payload)
-    }
     isDirty = false
     return nil
   }
@@ -159,17 +154,6 @@ struct NodeDrains {
     var payload: AllocationTransitions = Self.transitions(staying, state, &random)
     payload.transition.migrate = false
     return .allocationTransitions(payload)
-  }
-
-  /// The services' allocations that may move now, over all nodes that are drained.
-  private func services(_ state: StateReader, usesStandbys: Bool) -> [Identifier] {
-    var jobs: Set<JobKey> = []
-    for id in draining.keys {
-      for allocation in state.allocations(onNode: id) where !allocation.value.isTerminal {
-        if allocation.value.job.value.type == .service { jobs.insert(allocation.value.jobKey) }
-      }
-    }
-    return jobs.sorted().compactMap(state.job).flatMap { DrainStep(of: $0, usesStandbys: usesStandbys, state).moves }
   }
 
   private static func ending(_ node: Identifier, isComplete: Bool) -> NodeDrainUpdate {

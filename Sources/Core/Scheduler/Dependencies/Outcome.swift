@@ -1,5 +1,6 @@
 import Codec
 package import Model
+import Reconciler
 package import State
 
 /// Whether a job or a group has the status that another waits for. The texts are clauses about it, such as "has failed".
@@ -155,11 +156,9 @@ package enum Outcome: Equatable {
     if reaches(goal, group, of: job, allocations, state) { return .met }
     if job.isLongRunning { return ofDeployment(of: stored.key, state) }
     guard allocations.allSatisfy(\.value.isClientTerminal) else { return .waiting("is running") }
-    let decision: GroupDecision = GroupReconciler(
-      job: job, group: group, groupIndex: 0, now: now, deployment: nil, supersededDeployment: nil, isReturn: false,
-      nodeCondition: state.condition(ofNode:), stillSuits: { _, _ in true }, score: { _, _ in 0 }
-    ).decide(allocations)
-    guard decision.placements.isEmpty, decision.delayed.isEmpty else { return .waiting("is pending") }
+    if state.budget(of: group.name, in: stored.key, running: stored.spec, now: now)?.hasWorkLeft != false {
+      return .waiting("is pending")
+    }
     return goal == .dead ? .met : failure(of: job, allocations)
   }
 
@@ -194,8 +193,11 @@ package enum Outcome: Equatable {
   private static func awaitingRetry(of job: Job, among allocations: [Shared<StoredAllocation>], _ state: StateReader)
     -> [StoredAllocation]
   {
-    Instance.lastAllocations(of: job, among: allocations).filter {
-      $0.runs(job) && $0.clientStatus == .failed && !$0.hasFailedOnClosedNode(state)
+    let groups = Set(allocations.map(\.value.groupName))
+    return groups.sorted().flatMap { state.holders(of: $0, in: job.storedKey) }.filter { last in
+      let node = state.node(last.nodeID)?.value
+      let isRetried = node?.schedulingEligibility == .eligible && !state.isCutOff(last.nodeID)
+      return last.runs(job) && last.clientStatus == .failed && !last.isServerTerminal && isRetried
     }
   }
 
@@ -228,11 +230,6 @@ extension Deployment {
 }
 
 extension StoredAllocation {
-  /// Whether it is of this version of the job.
-  func runs(_ version: Job) -> Bool {
-    job.value.version == version.version && job.value.createIndex == version.createIndex
-  }
-
   /// Whether the update to this version is to replace it. A system job's update passes ineligible nodes over.
   package func awaitsUpdate(to version: Job, _ state: StateReader) -> Bool {
     if runs(version) { return false }

@@ -215,18 +215,6 @@ struct DiskDecision {
 }
 
 extension StoredAllocation {
-  /// Whether its tasks may have written to its directory.
-  var hasData: Bool {
-    if let diskOrder { return diskOrder.action == .use || diskOrder.retains && condition.disk?.phase == .inUse }
-
-    // A poststop task also runs in an allocation that was stopped before it had any data.
-    let states: [String: TaskState] = taskStates
-    return (group?.tasks ?? []).contains { task in
-      guard task.lifecycle?.hook != "poststop", let state = states[task.name] else { return false }
-      return !state.startedAt.isZero || state.restarts > 0
-    }
-  }
-
   /// Whether it has ended with its instance, or has handed its data to an allocation that is collected by now.
   fileprivate func hasGivenUpData(_ state: StateReader) -> Bool {
     guard diskOrder == nil, isTerminal else { return false }

@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Reconciler
 import State
 
 /// Where one allocation can have its CSI volumes.
@@ -113,7 +114,7 @@ extension SchedulingRun {
   func excludeByCSIVolumes(
     _ candidates: inout [Int32], for request: PlacementRequest, of group: TaskGroup
   ) -> [(slot: Int, reason: String)] {
-    let replaced: Identifier? = request.replacement?.old.value.id
+    let replaced: Identifier? = request.inherits ? request.previous?.value.id : nil
     guard let feasibility = csiFeasibility(of: group, index: request.nameIndex, replacing: replaced) else { return [] }
     let nodes: [Shared<Node>?] = columns.nodes
     var excluded: [(slot: Int, reason: String)] = []

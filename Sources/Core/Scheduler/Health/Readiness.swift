@@ -16,7 +16,7 @@ package enum Readiness {
 
   /// The default `healthy_deadline`.
   package static let defaultDeadline: Nanoseconds = .minutes(5)
-  private static let defaultHealthyTime: Nanoseconds = .seconds(10)
+  static let defaultHealthyTime: Nanoseconds = .seconds(10)
 
   package init(of allocation: StoredAllocation, _ state: StateReader, now: Timestamp) {
     guard !allocation.isTerminal else {
@@ -60,7 +60,7 @@ extension StoredAllocation {
   }
 
   /// An allocation keeps its node's verdict when its tasks restart.
-  fileprivate var isJudgedSinceItsStart: Bool {
+  var isJudgedSinceItsStart: Bool {
     guard let status = deploymentStatus, status.healthy != nil else { return false }
     return taskStates.values.allSatisfy { $0.restarts == 0 || $0.startedAt <= status.timestamp }
   }
@@ -71,7 +71,7 @@ extension StoredAllocation {
   }
 
   /// The start of a task is on its node's clock, which may be ahead. The time of the last report bounds it.
-  fileprivate var latestStart: Timestamp { min(taskStates.values.map(\.startedAt).max() ?? modifyTime, modifyTime) }
+  var latestStart: Timestamp { min(taskStates.values.map(\.startedAt).max() ?? modifyTime, modifyTime) }
 
   /// A replacement may have been prepared long before its predecessor ended.
   fileprivate func earliestStart(in state: StateReader) -> Timestamp {

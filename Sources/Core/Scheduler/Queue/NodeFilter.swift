@@ -14,12 +14,9 @@ struct NodeFilter: Sendable {
   /// Where a disk of the job may fit in the place of an earlier disk, whatever is free.
   private var nodesWithOwnDisk: Set<Identifier> = []
 
-  init(_ stored: StoredJob, blocked evaluation: Evaluation, scope: EvaluationScope?, _ state: StateReader) {
+  init(_ stored: StoredJob, blocked evaluation: Evaluation, outgoing: [Shared<StoredAllocation>], _ state: StateReader) {
     let job: Job = stored.spec.value
     let isNew = state.allocationsByJob[stored.key] == nil
-
-    // The scope of a service omits outgoing allocations.
-    let allocations = (job.type == .batch ? scope?.allocations : nil) ?? state.allocations(ofJob: stored.key)
 
     // It may be an earlier version that waits, while an update is held.
     let versions: [Job] = isNew && !stored.isHeldByDependency ? [job] : stored.versions.map(\.spec.value)
@@ -31,8 +28,7 @@ struct NodeFilter: Sendable {
     let knowsClasses: Bool = !evaluation.escapedComputedClass && !(job.isAllAtOnce && job.taskGroups.count > 1)
     infeasibleClasses = knowsClasses ? Set(evaluation.classEligibility.filter { !$0.value }.keys) : []
 
-    for allocation in allocations where !allocation.value.isTerminal {
-      guard !allocation.value.runs(job) || allocation.value.desiredTransition.migrate == true else { continue }
+    for allocation in outgoing {
       let held: Demand = allocation.value.demand
       inheritable[allocation.value.nodeID] = inheritable[allocation.value.nodeID].map { $0 + held } ?? held
     }

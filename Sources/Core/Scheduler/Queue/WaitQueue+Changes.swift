@@ -55,7 +55,7 @@ extension WaitQueue {
       return
     }
 
-    instances.note(changes, state)
+    ledgers.note(changes, state)
 
     var effects: Effects = .init(freedNodes: changes.freedNodes)
     for quota in changes.freedQuotas { effects.events.insert(.quotaFreed(quota)) }
@@ -220,11 +220,11 @@ extension WaitQueue {
     let tenant: String = shares.configuration.tenant(of: job.spec.value)
     if job.spec.value.type == .batch, parked.batchTenants[tenant] == nil { effects.outdatesReservations = true }
 
-    let scope = instances.scope(of: key, state)
+    let outgoing = lastAttempt?.job == key ? lastAttempt?.outgoing ?? [] : []
     parked.insert(
       kept ?? shares.sortKey(of: job, columns, now: state.time), evaluation: evaluation.id,
       into: EquivalenceClass.Key(job, blocked: evaluation, tenant: tenant, state), conditions: conditions,
-      filter: { NodeFilter(job, blocked: evaluation, scope: scope, state) })
+      filter: { NodeFilter(job, blocked: evaluation, outgoing: outgoing, state) })
     noteChangeOfHead(key, state, &effects)
 
     // A later job may have reserved the capacity of the running gang, but a restart does not give that up.

@@ -19,13 +19,13 @@ public struct WaitQueue: Sendable {
   var shares: FairShare = .init(BatchQueueConfiguration())
   var running: RunningWork = .init()
   var vacancies: Vacancies = .init()
-  var instances: InstanceIndexes = .init()
+  var ledgers: Ledgers = .init()
   var book: ReservationBook = .init()
   /// Whether fair share or the holders of reservations may have changed since the parked jobs were ordered.
   var isOrderStale: Bool = true
 
   /// Carries the conditions of the last attempt to the entry that parks its job.
-  var lastAttempt: (job: JobKey, conditions: WakeConditions)?
+  var lastAttempt: (job: JobKey, conditions: WakeConditions, outgoing: [Shared<StoredAllocation>])?
   var nextRetry: Timestamp = .zeroValue
   /// The classes that the periodic retry has yet to try, the next last.
   private var retries: [ParkedJobs.ClassID] = []
@@ -136,7 +136,7 @@ public struct WaitQueue: Sendable {
   public mutating func record(_ result: SchedulingResult, of attempt: Attempt, _ state: StateReader) -> Outcome {
     let key: JobKey = attempt.evaluation.jobKey
     let conditions: WakeConditions = .init(result.waits)
-    lastAttempt = result.coversWholeJob ? (key, conditions) : nil
+    lastAttempt = (key, conditions, result.outgoing)
 
     switch attempt.cause {
     case .ready:
@@ -153,7 +153,7 @@ public struct WaitQueue: Sendable {
     guard result.plan.placements.isEmpty, result.evaluation.queuedCount > 0, let job = state.job(key) else {
       return .changed
     }
-    let filter = NodeFilter(job, blocked: result.evaluation, scope: instances.scope(of: key, state), state)
+    let filter = NodeFilter(job, blocked: result.evaluation, outgoing: result.outgoing, state)
     parked.sleep(key, until: conditions, filter: filter)
     guard result.onlyRepeats(attempt.evaluation) else { return .changed }
 

@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Reconciler
 import State
 
 /// A job's quota while a plan is made.
@@ -24,7 +25,7 @@ struct QuotaLedger {
   /// Nil unless a quota limits the job.
   /// - Parameter withoutBatch: as if all batch work had ended.
   init?(
-    _ job: Job, _ state: StateReader, reserved: [QuotaReservation], scope: EvaluationScope? = nil,
+    _ job: Job, _ state: StateReader, reserved: [QuotaReservation], ledgers: [String: Ledger] = [:],
     withoutBatch: Bool = false
   ) {
     guard let name = state.quotaName(of: job.namespace ?? "default"),
@@ -47,7 +48,11 @@ struct QuotaLedger {
     self.state = state
 
     guard !withoutBatch else { return }
-    for allocation in scope?.allocations ?? state.allocations(ofJob: job.storedKey)
+    let known = ledgers.flatMap { name, ledger in
+      let instances = state.job(job.storedKey)?.records?.groups[name]?.instances
+      return ledger.places(.stopping).flatMap { instances?[$0]?.value.allocations ?? [] }.compactMap(state.allocation)
+    }
+    for allocation in ledgers.isEmpty ? state.allocations(ofJob: job.storedKey) : known
     where allocation.value.isServerTerminal {
       stopping.add(state.quotaCharge(of: allocation.value))
     }

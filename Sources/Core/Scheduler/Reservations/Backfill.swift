@@ -21,8 +21,7 @@ extension SchedulingRun {
 
     let shortage: Shortage = .init(job: job, group: group, metric: AllocMetric())
     waits.add(.reserved(delayed, node: allocation.nodeID, shortage), to: group.name)
-    annotations.desiredTGUpdates[group.name]?.inPlaceUpdate -= 1
-    annotations.desiredTGUpdates[group.name]?.ignore += 1
+    keptTimeLimits[group.name, default: 0] += 1
     return true
   }
 }

@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Reconciler
 public import State
 
 /// What is reserved for the jobs at the head of the queue.
@@ -57,10 +58,10 @@ struct ReservationBook: Sendable {
 extension WaitQueue {
   /// What the scheduler has to know to evaluate a job. The leader and every dry run ask here.
   public mutating func context(for key: JobKey, in cluster: ClusterSnapshot) -> SchedulingContext {
-    let scope = instances.scope(of: key, cluster.state.reader)
+    let ledgers = ledgers.current(of: key, in: cluster)
     let isContested: Bool = !parked.isEmpty || !vacancies.isEmpty
     guard isContested, let job = cluster.state.reader.job(key), !job.isStopped else {
-      return SchedulingContext(cluster: cluster, reservations: [], reservedQuota: [], scope: scope)
+      return SchedulingContext(cluster: cluster, reservations: [], reservedQuota: [], ledgers: ledgers)
     }
 
     updateOrder(in: cluster)
@@ -69,7 +70,7 @@ extension WaitQueue {
       cluster: cluster,
       reservations: ofVacancies + reservations(aheadOf: job, in: cluster),
       reservedQuota: reservedQuota(against: job, in: cluster),
-      scope: scope)
+      ledgers: ledgers)
   }
 
   /// Counts a new allocation against the holders that it passes.
@@ -180,7 +181,7 @@ extension WaitQueue {
     else { return nil }
     return ReservationSearch(
       evaluation: evaluation.value, job: job, filter: entry.filter, running: running, cluster: cluster,
-      scope: instances.scope(of: job.key, cluster.state.reader))
+      ledgers: ledgers.current(of: job.key, in: cluster))
   }
 
   /// How the head of a class would be placed if all batch work had ended; nil if it would not.

@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Reconciler
 import State
 
 /// Finds where a parked job can start soonest, by running the scheduler on copies of the nodes from which work is taken off.
@@ -22,7 +23,7 @@ struct ReservationSearch {
   let filter: NodeFilter
   let running: RunningWork
   let cluster: ClusterSnapshot
-  let scope: EvaluationScope?
+  let ledgers: [String: Ledger]
 
   private var victims: PreemptionScope? { PreemptionSwitch.scope(of: job.spec.value, cluster.state.reader) }
 
@@ -145,7 +146,7 @@ struct ReservationSearch {
   }
 
   private func probe(_ columns: NodeColumns) -> Probe? {
-    var run: SchedulingRun = .init(probing: evaluation, in: cluster, scope: scope, on: columns)
+    var run: SchedulingRun = .init(probing: evaluation, in: cluster, ledgers: ledgers, on: columns)
     // The same bits choose the same of equal nodes each time.
     var random: RandomBits = .init(seed: job.spec.value.createIndex ?? 0)
     let plan: PlanResult = run.decide(random: &random).plan

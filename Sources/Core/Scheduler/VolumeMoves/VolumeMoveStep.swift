@@ -1,5 +1,6 @@
 package import Codec
 package import Model
+import Reconciler
 package import State
 
 /// What a move needs next. It follows from the state alone, so a new leader resumes where the last one stopped.
@@ -74,12 +75,6 @@ package enum VolumeMoveStep: Equatable, Sendable {
     // In stored moves, each volume may have one of its own. The replacement needs all of them, so it waits for the slowest copy.
     let lags = state.hostVolumes(of: allocation).contains { [.copying, .undoing].contains($0.move?.phase) }
     guard !lags, !allocation.isInTemplateHalt else { return false }
-    guard let group = job.group(named: allocation.groupName) else { return true }
-
-    let own: [Shared<StoredAllocation>] = state.allocations(ofJob: allocation.jobKey).filter {
-      $0.value.groupName == group.name
-    }
-    return DisruptionBudget(for: .move, in: group, of: job, own, asking: [allocation.id], state)
-      .permits(stopping: allocation.id, maxParallel: group.parallelMoves, mayFindNoNode: true)
+    return state.budget(of: allocation.groupName, in: allocation.jobKey)?.permits(moving: allocation) ?? true
   }
 }

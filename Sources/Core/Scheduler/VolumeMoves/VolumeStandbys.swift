@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Reconciler
 import State
 
 /// The replacements of the services whose volumes are moving.
@@ -10,93 +11,34 @@ import State
 /// A copy can take hours. So these standbys use no disruption budget, and give way to an update or a restart on the source.
 /// They follow from the volume's record alone, so a move that is given up leaves no mark on any allocation.
 extension SchedulingRun {
-  /// Hands a standby to the ordinary replacement once its predecessor has to stop, and cannot start again on the source.
-  mutating func offerVolumeStandbys() {
-    for record in standbys.aheadOfVolumes where !record.value.isTerminal && canBegin(record.value) {
-      guard let old = state.allocation(record.value.previousAllocation)?.value, old.isForcedToMove else { continue }
-
-      let phases = state.awaitedVolumes(of: record.value).compactMap(\.move?.phase)
-      let isSourceOpen = columns.slot(of: old.nodeID).map(columns.isCandidate) == true
-      guard !phases.isEmpty, !phases.contains(.undoing), phases.contains(.switching) || !isSourceOpen,
-        standbys.unclaimed[old.id] == nil
-      else { continue }
-
-      standbys.unclaimed[old.id] = record
-      standbys.aheadOfVolumes.removeAll { $0 === record }
-    }
-  }
-
-  /// Keeps one standby for each allocation whose volumes are being copied, unless the plan replaces it otherwise.
-  mutating func prepareVolumeMoves(
-    of allocations: [Shared<StoredAllocation>], _ decision: JobReconciler.Decision, random: inout RandomBits
-  ) {
-    var unused = standbys.aheadOfVolumes
-    var missing: [(user: VolumeUser, volumes: [DynamicHostVolume], isDeployed: Bool)] = []
-
-    for old in state.hasIncomingVolumes && features.usesStandbys && !isProbe ? allocations : [] {
-      let volumes = state.volumesToPrepareFor(old.value)
-      guard let target = volumes.first?.move?.target, let job else { continue }
-
-      isReplacing = true
-      if isReplacedOnSource(old.value) { continue }
-
-      let spec = old.value.specAfterMove(current: job, decision.deployment ?? state.currentDeployment(ofJob: key))
-      let isDeployed = spec === job && decision.deployment?.taskGroups[old.value.groupName] != nil
-
-      // A failed standby stays until the move has been given up for it.
-      let kept = unused.firstIndex { record in
-        let standby = record.value
-        return standby.previousAllocation == old.value.id && standby.nodeID == target && standby.runs(spec.value)
-          && (standby.clientStatus == .failed || !standby.isTerminal && canBegin(standby))
-      }
-      if let kept {
-        unused.remove(at: kept)
-      } else if let user = VolumeUser(old, running: spec) {
-        missing.append((user, volumes, isDeployed))
-      }
-    }
-
-    for record in unused {
-      if record.value.clientStatus == .failed { stop(record, .standbyFailed) } else { cancel(record) }
-    }
-
-    if decision.groups.allSatisfy(\.placements.isEmpty) {
-      withholdReservations(whilePlacing: missing.map(\.user.group))
-    }
-    for (user, volumes, isDeployed) in missing {
-      // The job lacks nothing if this fails. The move is given up instead, and says why.
-      var trial = self
-      let targets = Set(volumes.compactMap { $0.move?.target })
-      if trial.place(user, with: volumes, among: targets, isDeployed: isDeployed, random: &random) != nil {
-        self = trial
-      }
-    }
-  }
-
-  private func isReplacedOnSource(_ old: StoredAllocation) -> Bool {
-    if stopped.contains(old.id) || plan.placements.contains(where: { $0.previous == old.id }) { return true }
-    return state.standbys(of: old).contains { $0.nodeID == old.nodeID && !stopped.contains($0.id) }
-  }
-
   /// Places an instance as if these nodes had its volumes.
   /// - Returns: its node; nil if none can take it.
   mutating func place(
     _ user: VolumeUser, with volumes: [DynamicHostVolume], among nodes: Set<Identifier>, avoiding: [Identifier] = [],
-    isDeployed: Bool = false, random: inout RandomBits
+    in name: String? = nil, isDeployed: Bool = false, random: inout RandomBits
   ) -> Identifier? {
     for slot in nodes.sorted().compactMap(columns.slot(of:)) { use.assume(volumes, on: slot) }
 
     var request =
-      user.allocation.map { PlacementRequest(Replacement(followingVolumes: $0)) }
-      ?? PlacementRequest(.new, nameIndex: user.index)
+      user.allocation.map { PlacementRequest(succeeding: $0, with: user.spec, groupIndex: user.groupIndex) }
+      ?? PlacementRequest(at: Instance.Place(index: user.index), of: user.spec, groupIndex: user.groupIndex)
+    request.isDeployed = isDeployed
     request.allowedNodes = nodes
     request.avoidedNodes = avoiding
 
     let earlier = plan.placements.count
-    place(
-      [request], of: user.spec, groupIndex: user.groupIndex, isOtherVersion: user.spec.value.version != plan.jobVersion,
-      isDeployed: isDeployed, random: &random)
+    place([request], in: name ?? user.group.name, random: &random)
     return plan.placements.dropFirst(earlier).first.map { plan.nodes[$0.node] }
+  }
+}
+
+extension PlacementRequest {
+  /// A standby for an allocation that runs.
+  init(succeeding old: Shared<StoredAllocation>, with job: Shared<Job>, groupIndex: Int) {
+    self.init(at: Instance.Place(of: old.value), of: job, groupIndex: groupIndex)
+    previous = old
+    inherits = true
+    isStandby = true
   }
 }
 
@@ -133,8 +75,6 @@ extension StateReader {
 }
 
 extension StoredAllocation {
-  package var isForcedToMove: Bool { desiredTransition.migrate == true && desiredTransition.prepare != true }
-
   /// A canary is not replaced, but stopped and made up for.
   var isInstance: Bool { !isTerminal && !isStandby && deploymentStatus?.canary != true }
 

@@ -1,5 +1,6 @@
 package import Codec
 package import Model
+package import Reconciler
 package import State
 
 /// Why an allocation is missing, or cannot start or leave. The code that withholds that step returns it, the queue wakes the job by it
@@ -39,12 +40,18 @@ package indirect enum WaitReason: Sendable {
   /// An allocation keeps running, because too few others are available. Nil if an instance has no allocation at all.
   case disruptionBudget(unavailable: Shared<StoredAllocation>?)
 
-  package enum RescheduleLimit: Sendable {
-    case attempts, failedDeployment, noProgressDeadline, drainDeadline, oncePerNode, checkpointAttempts
-  }
-
-  package enum GangPhase: Sendable {
-    case stopping, delayed, ended, finishing
+  init(_ hold: Hold, under deployment: Deployment?) {
+    self =
+      switch hold {
+      case .delay(let last, let due): .delay(last, until: due)
+      case .notRescheduled(let last, let limit): .notRescheduled(last, limit)
+      case .disconnected(let allocation, let end): .disconnected(allocation, until: end)
+      case .checkpoint(let last): .checkpoint(last)
+      case .gang(let phase): .gang(phase)
+      case .deployment: .deployment(DeploymentHold(deployment))
+      case .templateHalt(let allocation): .templateHalt(allocation)
+      case .budget(let unavailable): .disruptionBudget(unavailable: unavailable)
+      }
   }
 
   package enum DeploymentHold: Sendable {
@@ -124,11 +131,6 @@ package indirect enum WaitReason: Sendable {
     case .delay(let allocation, _), .notRescheduled(let allocation, _): allocation.value
     default: nil
     }
-  }
-
-  /// The allocation that the disruption budget waits for.
-  var unavailableAllocation: StoredAllocation? {
-    if case .disruptionBudget(let unavailable) = self { unavailable?.value } else { nil }
   }
 
   /// Nil unless a search for a node has failed.

@@ -88,7 +88,6 @@ extension State {
   mutating func apply(_ payload: TemplateOrders, _ changes: inout Changes) throws(StateError) {
     try apply(payload.rescheduling, &changes)
     let triedWhileDown = Dictionary(payload.triedWhileDown.map { ($0.allocation, $0.changes) }) { _, last in last }
-    var given: [TemplateOrder] = []
     for var order in payload.orders {
       guard let old = reader.allocations[order.allocation] else { continue }
       var allocation: StoredAllocation = old.value
@@ -99,9 +98,7 @@ extension State {
       put(allocation, replacing: old, &changes)
 
       for base in order.changes.compactMap(\.base) { noteUse(of: base) }
-      given.append(order)
     }
-    recordValueRollouts(given)
   }
 
   /// Remembers when an allocation became unknown, and when it was heard of again.
@@ -143,7 +140,7 @@ extension State {
     if old == true { state.healthyAllocs -= 1 }
     if old == false { state.unhealthyAllocs -= 1 }
     if new { state.healthyAllocs += 1 } else { state.unhealthyAllocs += 1 }
-    if new, !state.progressDeadline.isZero {
+    if new, !state.progressDeadline.isZero, movesProgressDeadlines {
       let deadline = (allocation.deploymentStatus?.timestamp ?? reader.time) + state.progressDeadline
       if state.requireProgressBy < deadline { state.requireProgressBy = deadline }
     }
@@ -164,7 +161,7 @@ extension State {
     {
       state.preparation = "\(new.clientDescription) (node \"\(new.nodeName)\")"
     }
-    if !new.isStandby || state.requireProgressBy.isZero, !state.progressDeadline.isZero {
+    if !new.isStandby || state.requireProgressBy.isZero, !state.progressDeadline.isZero, movesProgressDeadlines {
       state.requireProgressBy = max(state.requireProgressBy, reader.time + state.progressDeadline)
     }
     if state != before { recountedGroups[new.deploymentID, default: [:]][new.groupName] = state }

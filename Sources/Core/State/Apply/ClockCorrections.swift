@@ -14,6 +14,9 @@ private struct CorrectedClock {
   /// When a running timer began.
   func start(_ time: Timestamp) -> Timestamp { event(time + stepForward) }
 
+  /// When a pause ends. It may be cut short.
+  func end(ofPause time: Timestamp, longest: Nanoseconds) -> Timestamp { time.isAhead(of: now + longest) ? now : time }
+
   /// When a running timer ends; zero stands for never.
   func deadline(_ time: Timestamp, length: Nanoseconds) -> Timestamp {
     guard !time.isZero, length > .zero else { return time }
@@ -47,10 +50,47 @@ extension State {
         job.dependencies = Shared(progress)
       }
 
+      // Other servers may lack the records, so their correction must not show in anything else.
+      if correctRecords(of: &job, clock) {
+        reader.jobs.set(key, job)
+        changes.instances = (key, RecordChanges())
+      }
       if job.lastLaunch == old.lastLaunch, job.dependencies?.value == old.dependencies?.value { continue }
       job.modifyIndex = reader.index
       put(job, key, &changes)
     }
+  }
+
+  /// - Returns: whether any time has changed.
+  private func correctRecords(of job: inout StoredJob, _ clock: CorrectedClock) -> Bool {
+    guard let before = job.records?.whole else { return false }
+    let deployment = reader.latestDeployment(ofJob: job.key)?.value
+
+    var after = before
+    for (position, group) in before.groups.enumerated() {
+      let spec = job.spec.value.group(named: group.name)
+      if var rollout = group.rollout {
+        let length = deployment?.taskGroups[group.name]?.progressDeadline ?? .zero
+        rollout.progressBy = clock.deadline(rollout.progressBy, length: length)
+        rollout.nextStepAt = clock.end(ofPause: rollout.nextStepAt, longest: spec?.update?.stagger ?? .zero)
+        after.groups[position].rollout = rollout
+      }
+
+      for (index, var instance) in group.instances.enumerated() {
+        instance.retryAt = clock.end(ofPause: instance.retryAt, longest: Instance.longestRetryDelay)
+        if let deadline = instance.ticket?.deadline {
+          instance.ticket?.deadline = clock.deadline(deadline, length: spec?.migrate?.healthyDeadline ?? .zero)
+        }
+        for event in instance.failures.indices {
+          instance.failures[event].rescheduleTime = clock.event(instance.failures[event].rescheduleTime)
+        }
+        after.groups[position].instances[index] = instance
+      }
+    }
+
+    guard after != before else { return false }
+    job.records = after.applied(to: nil, at: reader.index)
+    return true
   }
 
   private mutating func correctNodes(_ clock: CorrectedClock, _ changes: inout Changes) {

@@ -19,7 +19,6 @@ extension State {
     put(deployment, &changes)
     if deployment.status == .successful {
       setStable(JobKey(deployment.namespace, deployment.jobID), deployment.jobVersion, true, &changes)
-      forgetInstances(of: JobKey(deployment.namespace, deployment.jobID))
     }
     if !deployment.isActive { releaseImages(of: deployment.id, &changes) }
   }

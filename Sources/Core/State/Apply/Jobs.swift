@@ -74,7 +74,11 @@ extension State {
     if keepsProvenVersions { spared += stored.provenVersions.map(\.spec.value.version) }
 
     stored.versions.insert(StoredJob.Version(spec: Shared(spec)), at: 0)
-    stored.trimRolloutRecords()
+    // A job that was stopped starts afresh.
+    if stored.isStopped {
+      stored.records = nil
+      stored.format6 = Format6Rollouts()
+    }
     var untagged = 0
     let kept = stored.keptVersions
     stored.versions.removeAll { version in

@@ -9,11 +9,6 @@ extension State {
       (job.dependencies, job.modifyIndex) = (Shared(progress), reader.index)
       put(job, key, &changes)
     }
-    if !plan.rollouts.isEmpty, var job = reader.jobs[key] {
-      // The API does not show these records, so the job gets no event.
-      job.rollouts = plan.rollouts
-      reader.jobs.set(key, job)
-    }
     if let deployment = plan.deployment { put(deployment, &changes) }
     for update in plan.deploymentUpdates { setStatus(update, &changes) }
     var placed = DeploymentProgress()
@@ -39,6 +34,9 @@ extension State {
     for change in plan.changes { apply(change, of: plan, own, positions, demands, &placed, &changes) }
     storeDeploymentCounts(&changes)
     finish(placed, of: plan, &changes)
+    storeRecords(of: plan, key, &changes)
+    // `check` has found all allocations that it names.
+    if let orders = plan.templateOrders { try apply(orders, &changes) }
     cancelBlocked(by: plan, key, &changes)
     put(plan.evaluations, &changes)
   }
@@ -101,6 +99,9 @@ extension State {
           throw .malformed("allocation \(change.id) is updated to a version of another job or without its group")
         }
       }
+    }
+    for id in plan.templateOrders?.rescheduling.allocations ?? [] where reader.allocations[id] == nil {
+      throw .noSuchAllocation(id)
     }
     for update in plan.deploymentUpdates where reader.deployments[update.deployment] == nil {
       throw .noSuchDeployment(update.deployment)
@@ -333,7 +334,7 @@ extension State {
       deployment.taskGroups[group.name] = state
     }
     // The time of every group runs from the deployment's first allocation: what waits for room is not late.
-    if !placed.groups.isEmpty {
+    if !placed.groups.isEmpty, movesProgressDeadlines {
       for (name, state) in deployment.taskGroups where state.requireProgressBy.isZero && !state.progressDeadline.isZero
       {
         deployment.taskGroups[name]?.requireProgressBy = reader.time + state.progressDeadline

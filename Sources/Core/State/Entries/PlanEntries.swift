@@ -52,8 +52,12 @@ public struct PlanResult: Record {
   public var dependencies: DependencyProgress?
   /// The `NOMAD_GANG_*` variables of all its placements.
   public var gangVariables: [String: String] = [:]
-  /// The rollouts of all groups, if this plan changes any.
-  public var rollouts: [String: Rollout] = [:]
+  /// Only plans of log format 6 have these.
+  public var rollouts: [String: Format6Rollouts.Group] = [:]
+  /// What it changes in the job's rollouts and instances.
+  public var records: RecordChanges?
+  /// The turns with template values that it gives or withholds.
+  public var templateOrders: TemplateOrders?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -76,6 +80,8 @@ public struct PlanResult: Record {
     v.field(14, "Dependencies", &dependencies)
     v.field(15, "GangVariables", &gangVariables)
     v.field(16, "Rollouts", &rollouts)
+    v.field(180, "Records", &records)
+    v.field(181, "TemplateOrders", &templateOrders)
   }
 }
 

@@ -51,6 +51,9 @@ extension State {
 
   /// Releases up to 0.4 left a sticky claim as it was if a standby was released before its volume had arrived.
   var claimsAwaitedVolumes: Bool { reader.logFormat >= 6 }
+
+  /// Releases up to 0.5 had no `GroupRollout.progressBy` for `RequireProgressBy` to show.
+  var movesProgressDeadlines: Bool { reader.logFormat < JobRecords.logFormat }
 }
 
 extension Job {

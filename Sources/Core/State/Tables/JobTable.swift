@@ -28,14 +28,10 @@ enum JobTable: StateTable {
     }
     payload.status = job.status
     payload.queued = job.queued
-    payload.rollouts = job.rollouts
-    if snapshot.logFormat >= State.rolloutRecordFormat {
-      payload.valueRollouts = job.valueRollouts
-      payload.instances = job.lastAvailableVersions.map { instance, version in
-        InstanceItem(
-          group: instance.group.text, index: instance.index, node: instance.node, lastAvailableVersion: version)
-      }
-    }
+    payload.rollouts = job.format6.groups
+    payload.valueRollouts = job.format6.values
+    payload.instances = job.format6.instances
+    if snapshot.logFormat >= JobRecords.logFormat { payload.records = job.records?.whole }
     payload.dependencies = job.dependencies?.value
     payload.modifyIndex = job.modifyIndex
     payload.summaryIndex = job.summaryIndex
@@ -60,17 +56,12 @@ enum JobTable: StateTable {
     }
     guard !versions.isEmpty else { throw CodecError(offset: 0, problem: "a snapshot's job has no version") }
 
-    var lastAvailable = OrderedTable<Instance, UInt64>()
-    for stored in item.instances {
-      lastAvailable.set(
-        Instance(group: stored.group, index: stored.index, node: stored.node), stored.lastAvailableVersion)
-    }
     return StoredJob(
       versions: versions, status: item.status, queued: item.queued, lastLaunch: item.lastLaunch,
       scalingEvents: item.scalingEvents.mapValues(\.events), modifyIndex: item.modifyIndex,
       summaryIndex: item.summaryIndex, keptVersions: item.keptVersions ?? State.keptJobVersions,
-      dependencies: item.dependencies.map { Shared($0) }, rollouts: item.rollouts, valueRollouts: item.valueRollouts,
-      lastAvailableVersions: lastAvailable)
+      dependencies: item.dependencies.map { Shared($0) }, records: item.records?.applied(to: nil, at: 0),
+      format6: Format6Rollouts(groups: item.rollouts, values: item.valueRollouts, instances: item.instances))
   }
 
   static func index(_ row: Row, in state: inout State) {
@@ -132,9 +123,10 @@ struct JobItem: Record {
   var keptVersions: Int?
   var summaryIndex: UInt64 = 0
   var dependencies: DependencyProgress?
-  var rollouts: [String: Rollout] = [:]
+  var rollouts: [String: Format6Rollouts.Group] = [:]
   var valueRollouts: [ValueRollout] = []
-  var instances: [InstanceItem] = []
+  var instances: [Format6Rollouts.GoodVersion] = []
+  var records: RecordChanges?
 
   /// A list in a map needs a record of its own in the binary format.
   struct ScalingEvents: Record {
@@ -155,5 +147,6 @@ struct JobItem: Record {
     v.field(10, "Rollouts", &rollouts)
     v.field(11, "ValueRollouts", &valueRollouts)
     v.field(12, "Instances", &instances)
+    v.field(180, "Records", &records)
   }
 }

@@ -48,7 +48,7 @@ public struct AllocationEndpoints: Subsystem {
         throw ServerError(.invalid, "job \"\(key.id)\" has no group \"\(unknown)\"")
       }
       var entry: TemplateOrders = TemplateOrders()
-      entry.orders = TemplateTurns.ofGroups(of: key, in: state).flatMap(\.promotion).filter {
+      entry.orders = TemplateRollouts.promotion(of: key, in: state).filter {
         groups.isEmpty || groups.contains(state.allocation($0.allocation)?.value.groupName ?? "")
       }
       guard !entry.orders.isEmpty else {

@@ -34,8 +34,8 @@ extension NodeQueries {
     let state: StateReader = reader
     let job: JobKey = .init(task.namespace, task.jobID)
     if state.allocations(onNode: request.nodeID).contains(where: { $0.value.jobKey == job }) {
-      response.halted = TemplateHalts.changesToAvoid(inGroup: task.group, of: job, in: state)
-      response.list = TemplateHalts.heldVersions(inGroup: task.group, of: job, on: request.nodeID, in: state).map {
+      response.halted = TemplateRollouts.changesToAvoid(inGroup: task.group, of: job, in: state)
+      response.list = TemplateRollouts.heldVersions(inGroup: task.group, of: job, on: request.nodeID, in: state).map {
         held in
         var version: VariableMetadata = .init()
         version.namespace = held.namespace

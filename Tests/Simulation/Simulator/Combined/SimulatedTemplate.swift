@@ -59,8 +59,8 @@ extension SimulatedRunner {
   /// Stands in for `EarlierValues`.
   private func firstValue(_ newest: Int) -> Int {
     let job: JobKey = .init(allocation.namespace, allocation.jobID)
-    let halted: [SourceChange] = TemplateHalts.changesToAvoid(inGroup: plan.group.name, of: job, in: world.committed)
-    let held: [VariableRevision] = TemplateHalts.heldVersions(
+    let halted: [SourceChange] = TemplateRollouts.changesToAvoid(inGroup: plan.group.name, of: job, in: world.committed)
+    let held: [VariableRevision] = TemplateRollouts.heldVersions(
       inGroup: plan.group.name, of: job, on: allocation.nodeID, in: world.committed)
 
     let bases: [UInt64] = halted.bases(of: Self.change(to: newest)) + held.map(\.modifyIndex)

@@ -79,12 +79,12 @@ import Testing
 
   private func heldVersions() throws -> [UInt64] {
     let first = try #require(cluster.reader.allocation(ids[0])).value
-    return TemplateHalts.heldVersions(inGroup: first.groupName, of: first.jobKey, on: first.nodeID, in: cluster.reader)
+    return TemplateRollouts.heldVersions(inGroup: first.groupName, of: first.jobKey, on: first.nodeID, in: cluster.reader)
       .map(\.modifyIndex)
   }
 
   private var avoided: [SourceChange] {
-    TemplateHalts.changesToAvoid(inGroup: "web", of: JobKey("default", "web"), in: cluster.reader)
+    TemplateRollouts.changesToAvoid(inGroup: "web", of: JobKey("default", "web"), in: cluster.reader)
   }
 
   private mutating func revert(_ index: Int, request: UInt64) throws {

@@ -1,0 +1,147 @@
+import Codec
+import Model
+import State
+
+/// Which instances a group has. The records that are not retired are its count.
+extension GroupRun {
+  /// What was tried for an earlier target says nothing about this one.
+  func beginTarget() {
+    for var member in allMembers {
+      // A new version does all the work again.
+      if !goal.isLongRunning, !goal.isGang, member.copies.allSatisfy(\.hasEnded) {
+        remove(member.place)
+        continue
+      }
+
+      member.record.failedTries = []
+      member.record.retryAt = .zeroValue
+      if member.isOnTrial, member.record.ticket?.cause == .update { member.record.ticket = nil }
+      if member.stored != instances[member.place]?.value { write(member) }
+    }
+  }
+
+  /// Promotes, retires and adds a service's canaries.
+  func fitCanaries() {
+    var live: Set<Int> = []
+    for var canary in ledger.places(.canary).compactMap(member) where !canary.record.isRetired {
+      let last = canary.holder ?? canary.away.last
+      if canary.liveHolder?.stored?.value.isCanary == false {
+        promote(&canary)
+      } else if goal.wantedCanaries == 0 || last.map({ $0.version != goal.target }) == true {
+        retire(canary, .canarySuperseded)
+      } else {
+        live.insert(canary.place.index)
+      }
+    }
+
+    guard !goal.isOnEveryNode, live.count < goal.wantedCanaries else { return }
+
+    // Canaries bear the names of the instances that they will replace.
+    let regular = allMembers.filter { !$0.place.isCanary && !$0.record.isRetired }
+    let outdated = regular.filter { goal.method(for: $0) != .inPlace && !goal.hasTarget($0) }.map(\.place.index)
+    let all = 0..<regular.count + goal.wantedCanaries
+    for index in outdated + all where live.count < goal.wantedCanaries && live.insert(index).inserted {
+      var canary = newMember(at: Instance.Place(index: index, isCanary: true))
+      canary.record.standing = .owed
+      write(canary)
+    }
+  }
+
+  /// Makes a canary's holder the overlapping successor of the instance with its index. Row 11 does the rest.
+  private func promote(_ canary: inout Member) {
+    let place = Instance.Place(index: canary.place.index)
+    var member = member(at: place).flatMap { $0.record.isRetired ? nil : $0 } ?? newMember(at: place)
+    if member.successor != nil { dropSuccessor(of: &member, hasFailed: false) }
+
+    member.successor = canary.holder.take()
+    member.record.ticket = Instance.Ticket(.update, .overlapping)
+    member.away += exchange(&canary.away, with: [])
+    rollout.proven = member.successor?.version
+    write(member)
+    retire(canary, .canarySuperseded)
+  }
+
+  /// Adds a service's missing instances, and chooses the surplus of any group.
+  func fitCount() {
+    let count = goal.count
+    if goal.job.type == .service, ledger[.instance] < count {
+      for index in freeIndexes(count - ledger[.instance]).listed {
+        var member = newMember(at: Instance.Place(index: index))
+        // Its failure is the deployment's.
+        if goal.progress != nil { member.record.standing = .owed }
+        write(member)
+      }
+    }
+
+    guard goal.isOnEveryNode ? isNewTarget || count == 0 : ledger[.instance] > count else { return }
+    var extra = allMembers.filter { !$0.place.isCanary && !$0.record.isRetired }
+    if goal.isOnEveryNode {
+      extra.removeAll { $0.place.index < count }
+    } else {
+      let ranks = Dictionary(uniqueKeysWithValues: extra.map { ($0.place, worth(of: $0)) })
+      extra.sort { (ranks[$0.place] ?? 0, $1.place.index) < (ranks[$1.place] ?? 0, $0.place.index) }
+      extra.removeLast(count)
+    }
+
+    surplus = Set(extra.map(\.place))
+    for member in extra where !isWorthKeeping(member) { retireSurplus(member) }
+  }
+
+  /// A lower count removes what is worth least first. Where data belongs to an index, it removes exactly the highest ones: a high
+  /// index that stayed would come back under the free low one, with other data.
+  private func worth(of member: Member) -> Int {
+    if goal.isLongRunning, goal.group.hasDataForEachIndex { return 0 }
+    guard let holder = member.liveHolder else { return member.holder.map(goal.isDone) == true ? 5 : 0 }
+
+    if holder.isCutOff || holder.isForcedToMove || holder.isDown { return 1 }
+    if goal.isLongRunning, !holder.mayServe { return 2 }
+    return member.successor == nil ? 3 : 4
+  }
+
+  /// Whether a surplus instance may run on while the new version can still fail to be prepared.
+  private func isWorthKeeping(_ member: Member) -> Bool {
+    guard goal.job.type == .service, let holder = member.liveHolder, let allocation = holder.stored?.value else {
+      return false
+    }
+    let hasToLeave = holder.isDraining || holder.isCutOff || holder.request.migrate == true
+    return !hasToLeave && !holder.isDown && planner.prepares(for: allocation)
+  }
+
+  /// - Returns: whether there was any.
+  func retireSurplus() -> Bool {
+    let members = surplus.sorted().compactMap(member)
+    for member in members { retireSurplus(member) }
+    return !members.isEmpty
+  }
+
+  private func retireSurplus(_ member: Member) {
+    surplus.remove(member.place)
+    let isRemoved = goal.position == nil && goal.job.group(named: name) == nil
+    retire(member, isRemoved ? .groupRemoved : goal.position == nil ? .updated : .countReduced)
+  }
+
+  /// The lowest indexes without an instance: those between the present ones, and those after them.
+  func freeIndexes(_ wanted: Int) -> FreeIndexes {
+    let present = ledger[.instance]
+    let beyond = instances.from(Instance.Place(index: present)).first { _ in true }
+    guard beyond != nil || instances.count - ledger[.canary] > present else {
+      return FreeIndexes(gaps: [], rest: present..<present + wanted)
+    }
+
+    var gaps: [Int] = []
+    var next = 0
+    for (place, record) in instances.from(Instance.Place(index: 0)) where !record.value.isRetired {
+      gaps += (next..<place.index).prefix(wanted - gaps.count)
+      next = place.index + 1
+      if gaps.count == wanted { break }
+    }
+    return FreeIndexes(gaps: gaps, rest: next..<next + wanted - gaps.count)
+  }
+
+  struct FreeIndexes {
+    let gaps: [Int]
+    let rest: Range<Int>
+
+    var listed: [Int] { gaps + rest }
+  }
+}

@@ -1,0 +1,114 @@
+import Codec
+import Model
+import State
+
+/// One group during one evaluation: its records as the plan leaves them, and a ledger that follows every change.
+final class GroupRun {
+  let planner: any Planner
+  private(set) var goal: Goal
+  var rollout: GroupRollout
+  private(set) var ledger: Ledger
+  /// The ledger's `copiesByNode` before the plan.
+  let copiesBefore: OrderedTable<Identifier, Int>
+  private(set) var instances: OrderedTable<Instance.Place, Shared<Instance>>
+  private let stored: JobRecords.Group
+  /// The instances that the plan has touched. They know what it has told their allocations.
+  private var members: [Instance.Place: Member] = [:]
+  private var removed: Set<Instance.Place> = []
+
+  /// The instances that a lower count removes once the update's first standbys are prepared. They ask for nothing.
+  var surplus: Set<Instance.Place> = []
+  /// The places for which no node was found, by what they asked for.
+  var unplaceable: [Mark: Set<Instance.Place>] = [:]
+  /// The first instance whose wish the budget has refused.
+  var refused: [Mark: Instance.Place] = [:]
+
+  var updates: DesiredUpdates = .init()
+  var holds: [Hold] = []
+  var failure: DeploymentFailureCause?
+  /// Whether this evaluation is the first for the target, or has adopted the job.
+  var isNewTarget: Bool = false
+  var hasProgressed: Bool = false
+  var hasBegunStep: Bool = false
+  var hasFailedRebalancing: Bool = false
+  var hasRetriedFailures: Bool = false
+  var hasTriedNewWork: Bool = false
+  /// The canaries of a system job that have their ticket, and no node yet.
+  var pendingCanaries: Int = 0
+  var beganUpdates: Int = 0
+  var placedHolders: Int = 0
+  /// How many moves that found no node were given up.
+  var withdrawnRequests: Int = 0
+
+  /// How many rows have been taken. No instance needs more than a few, so a large number means that two rows undo each other.
+  var steps: Int = 0
+  var mostSteps: Int { 64 * (members.count + removed.count + 1) }
+
+  /// - Parameter ledger: the leader's, if it has one.
+  init(_ stored: JobRecords.Group, _ goal: Goal, ledger: Ledger?, planner: any Planner) {
+    self.stored = stored
+    self.goal = goal
+    self.planner = planner
+    rollout = goal.rollout
+    instances = stored.instances
+    self.ledger = ledger.flatMap { $0.isValid(for: goal) ? $0 : nil } ?? Ledger(of: stored.instances, goal)
+    copiesBefore = self.ledger.copiesByNode
+  }
+
+  var name: String { goal.group.name }
+
+  /// Takes over a change of `rollout` or of the deployment. If that concerns every instance, all are judged again.
+  func updateGoal(deployment: Deployment? = nil) {
+    goal = Goal(
+      goal.group, at: goal.position, of: goal.spec, rollout: rollout, deployment: deployment ?? goal.deployment,
+      in: goal.world)
+    guard !ledger.isValid(for: goal) else { return }
+    ledger = Ledger(of: instances, goal) { members[$0.place] ?? goal.member($0) }
+  }
+
+  func member(at place: Instance.Place) -> Member? {
+    members[place] ?? instances[place].map { goal.member($0.value) }
+  }
+
+  var allMembers: [Member] { instances.compactMap { member(at: $0.key) } }
+
+  /// The instance at a place that is to get one. It inherits the allocations that a retired instance still waits for.
+  func newMember(at place: Instance.Place) -> Member {
+    let retired = member(at: place)
+    assert(retired?.record.isRetired != false)
+    return Member(record: Instance(at: place), leaving: retired?.leaving ?? [])
+  }
+
+  func write(_ member: Member) {
+    members[member.place] = member
+    if !removed.isEmpty { removed.remove(member.place) }
+    instances.set(member.place, Shared(member.stored))
+    ledger.set(goal.summary(of: member), at: member.place)
+  }
+
+  func remove(_ place: Instance.Place) {
+    members[place] = nil
+    removed.insert(place)
+    instances.remove(place)
+    ledger.set(goal.summary(ofEmpty: place), at: place)
+  }
+
+  var records: JobRecords.Group {
+    var records = stored
+    records.rollout = rollout
+    records.instances = instances
+    return records
+  }
+
+  /// Nil if the plan changes none of the group's records.
+  var changes: RecordChanges.Group? {
+    var changes = RecordChanges.Group(name)
+    if rollout != stored.rollout { changes.rollout = rollout }
+    changes.removed = removed.filter { stored.instances[$0] != nil }.sorted()
+    for place in members.keys.sorted() {
+      guard let record = instances[place]?.value, record != stored.instances[place]?.value else { continue }
+      changes.instances.append(record)
+    }
+    return changes == RecordChanges.Group(name) ? nil : changes
+  }
+}
