@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Reconciler
 import Scheduler
 import State
 
@@ -247,7 +248,7 @@ struct WaitWords {
       + "`serai job eval -force-reschedule \(job.key.asCommandTarget)` ends the wait"
   }
 
-  private func notRescheduled(_ allocation: StoredAllocation, _ limit: WaitReason.RescheduleLimit, times: Int) -> String
+  private func notRescheduled(_ allocation: StoredAllocation, _ limit: RescheduleLimit, times: Int) -> String
   {
     let why: String
     switch limit {

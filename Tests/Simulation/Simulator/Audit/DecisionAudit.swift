@@ -34,6 +34,7 @@ struct DecisionAudit {
     case .planResult(let plan):
       judgePlacements(of: plan, before, &findings)
       judgeChanges(of: plan, before, after, &findings)
+      judgeTurns(plan.templateOrders?.orders ?? [], before, after, &findings)
       judgeSuccesses(plan.deploymentUpdates, after, &findings)
     case .templateOrders(let payload): judgeTurns(payload.orders, before, after, &findings)
     case .jobScaling(let scaling): noteScaling(of: JobKey(scaling.namespace, scaling.jobID), before, after)

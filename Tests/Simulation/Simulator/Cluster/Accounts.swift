@@ -32,25 +32,33 @@ func account(of key: JobKey, _ state: StateReader) -> String {
 /// What an entry has done to nodes, allocations and deployments, in one line; nil for nothing.
 func account(of changes: Changes) -> String? {
   if changes.isRestoration { return "entry \(changes.index): a saved state is in force" }
-  let parts = changes.records.compactMap { record -> String? in
+  var parts = changes.records.compactMap { record -> String? in
     switch record {
     case .node(let node): "\(node.value.name) \(node.value.status) \(node.value.id.short)"
     case .allocation(let allocation): account(of: allocation.value)
-    case .job(_, let job): account(ofRollouts: job)
     case .deployment(let deployment): "deployment of \(deployment.value.jobID) \(deployment.value.status)"
     default: nil
     }
   }
+  parts += changes.instances.map { account(of: $0.changes) } ?? []
   return parts.isEmpty ? nil : "entry \(changes.index): " + parts.joined(separator: ", ")
 }
 
-private func account(ofRollouts job: StoredJob) -> String? {
-  let rollouts = job.rollouts.sorted { $0.key < $1.key }.map { name, rollout in
-    let proven = rollout.proven.map { "v\($0)" } ?? "nothing"
-    let down = (rollout.leftOutNodes.map(\.short) + rollout.downIndexes.map(String.init)).joined(separator: " ")
-    return "rollout of \(job.key.id).\(name) from \(proven) to v\(rollout.candidate) without [\(down)]"
+private func account(of changes: RecordChanges) -> [String] {
+  changes.groups.flatMap { group in
+    let rollout = group.rollout.map { rollout in
+      let values = rollout.values.map { " \($0.candidate.mark) \($0.status)" }.joined()
+      return "{\(group.name) from \(rollout.proven.map { "v\($0)" } ?? "nothing") to v\(rollout.target)\(values)}"
+    }
+    return [rollout].compactMap(\.self)
+      + group.instances.map { instance in
+        let place = instance.place
+        let name = place.node.isNone ? "\(place.index)\(place.isCanary ? "c" : "")" : place.node.short
+        let ticket = instance.ticket.map { " \($0.cause) \($0.phase)" } ?? ""
+        let state = instance.isRetired ? "retired" : "\(instance.standing)\(instance.isUnplaced ? " unplaced" : "")"
+        return "{\(group.name)[\(name)] \(state)\(ticket)}"
+      }
   }
-  return rollouts.isEmpty ? nil : rollouts.joined(separator: ", ")
 }
 
 func account(of allocation: StoredAllocation) -> String {

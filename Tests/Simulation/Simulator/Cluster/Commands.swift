@@ -83,7 +83,7 @@ struct Commands {
 
   func promoteTemplates(of id: String) -> LogEntry? {
     var payload = TemplateOrders()
-    payload.orders = TemplateTurns.ofGroups(of: key(id), in: state).flatMap(\.promotion)
+    payload.orders = TemplateRollouts.promotion(of: key(id), in: state)
     return payload.orders.isEmpty ? nil : .templateOrders(payload)
   }
 

@@ -11,16 +11,12 @@ extension SmallCluster {
   var fingerprint: Int {
     var hasher = Hasher()
     hasher.combine(submissions)
-    for rollout in (job?.rollouts ?? [:]).values {
-      hasher.combine(rollout.proven)
-      hasher.combine([rollout.establishedCount] + rollout.downIndexes)
+    if let rollout = records?.rollout {
+      hasher.combine([rollout.target, rollout.proven])
+      hasher.combine([Int64(rollout.reached), timeLeft(until: rollout.progressBy), timeLeft(until: rollout.nextStepAt)])
+      hasher.combine(rollout.values.map { "\($0.candidate.mark) \($0.status)" })
     }
-    for rollout in job?.valueRollouts ?? [] {
-      hasher.combine(rollout.candidate.mark)
-      hasher.combine(rollout.status)
-    }
-    hasher.combine(lastAvailableVersions(onNode: .none))
-
+    hasher.combine(instances(onNode: .none))
     for version in job?.versions ?? [] {
       hasher.combine(version.stable)
       hasher.combine(version.spec.value.taskGroups[0].tasks[0].env)
@@ -51,10 +47,19 @@ extension SmallCluster {
     return setup.nodes.map { fingerprint(ofNode: $0.id, with: byNode[$0.id] ?? []) }
   }
 
-  /// By index. A service's instances have no node.
-  private func lastAvailableVersions(onNode id: Identifier) -> [Int: UInt64] {
-    let own = job?.lastAvailableVersions.filter { $0.key.node == id } ?? []
-    return Dictionary(uniqueKeysWithValues: own.map { ($0.key.index, $0.value) })
+  private var records: JobRecords.Group? { job?.records?.groups.values.first }
+
+  /// A service's instances have no node.
+  private func instances(onNode id: Identifier) -> [Int] {
+    (records?.instances.map(\.value.value) ?? []).filter { $0.place.node == id }.map { instance in
+      var hasher = Hasher()
+      hasher.combine([instance.place.index, instance.failures.count, instance.failedTries.count])
+      hasher.combine([instance.place.isCanary, instance.isUnplaced, instance.isRetired, instance.ticket?.counts])
+      hasher.combine([instance.standing.rawValue, instance.ticket?.cause.rawValue, instance.ticket?.phase.rawValue])
+      hasher.combine(instance.goodVersion)
+      hasher.combine([instance.retryAt, instance.ticket?.deadline ?? now].map(timeLeft))
+      return hasher.finalize()
+    }
   }
 
   private func timeLeft(until time: Timestamp) -> Int64 { time > now ? (time - now).count : 0 }
@@ -67,8 +72,7 @@ extension SmallCluster {
     hasher.combine(node?.drainStrategy == nil)
     hasher.combine(audit.takenDown.first { $0.key.node == id }?.value)
     hasher.combine(audit.fallen.contains { $0.node == id })
-    hasher.combine(job?.rollouts.values.contains { $0.leftOutNodes.contains(id) })
-    hasher.combine(lastAvailableVersions(onNode: id))
+    hasher.combine(instances(onNode: id))
 
     for allocation in allocations {
       hasher.combine(allocation.nameIndex)
