@@ -162,12 +162,15 @@ public struct HeldAllocation: Sendable, Hashable {
   public let priority: Int16
   /// It is to end and holds its place until its client says that it has.
   public let isStopping: Bool
+  /// Preempting it may stop more than `demand` says: other members of its gang, or work on devices.
+  public let hasGangOrGrants: Bool
 
   init(_ allocation: StoredAllocation) {
     id = allocation.id
     demand = allocation.demand
     priority = Int16(clamping: allocation.priority)
     isStopping = allocation.isServerTerminal
+    hasGangOrGrants = allocation.job.value.gang == true || !allocation.grants.isEmpty
   }
 }
 

@@ -31,6 +31,7 @@ struct NodeSurvey {
   /// In the order in which they were first found.
   private var unmet: [UnmetRequirement] = []
   private var minimal: [NodeSet] = []
+  private var slotsOfSet: [[Int]: [Int]] = [:]
 
   /// Nil once `shouldStop` is true.
   init?(
@@ -42,7 +43,6 @@ struct NodeSurvey {
     self.columns = columns
 
     var numbers: [UnmetRequirement: Int] = [:]
-    var slotsOfSet: [[Int]: [Int]] = [:]
     for slot in 0..<columns.count {
       if shouldStop() { return nil }
       guard let node = columns.nodes[slot]?.value else { continue }
@@ -95,6 +95,12 @@ struct NodeSurvey {
         set.requirements.map { (words($0).shortfall, available($0, in: set)) },
         on: set.slots.compactMap { columns.nodes[$0]?.value }, of: nodeCount, showsNodes: showsNodes)
     }
+  }
+
+  /// Whether only the gap that preemption needs between priorities keeps the group from a full node.
+  func isPriorityTooClose(own allocations: [StoredAllocation]) -> Bool {
+    let full = slotsOfSet.filter { $0.key.allSatisfy { [.resource, .device, .port].contains(words($0).kind) } }
+    return obstacles.isPriorityTooClose(on: full.values.joined().filter(columns.isCandidate), own: allocations)
   }
 
   private func words(_ number: Int) -> RequirementWords { RequirementWords(unmet[number], of: job, obstacles) }

@@ -42,6 +42,7 @@ public struct PlacementExplanation {
     }
     response.waiting = explanation.allocations.filter { !$0.isTerminal }.flatMap { lostWriters(before: $0, state) }
     response.waiting += explanation.waitsOfPlacedWork(besides: Set(response.groups.map(\.name)))
+    response.waiting += explanation.waitForCheckpoints
     return response
   }
 
@@ -93,6 +94,21 @@ public struct PlacementExplanation {
     job.taskGroups.map(\.name).filter { !explained.contains($0) }.flatMap { group in
       words.sentences(for: waits[group].filter(\.isOfPlacedWork), of: group)
     }
+  }
+
+  /// One sentence about the allocations that are placed, and whose capacity is still held by suspended work of another job.
+  private var waitForCheckpoints: [String] {
+    let waiting = allocations.filter { allocation in
+      !allocation.isTerminal
+        && allocation.startsAfter.contains { id in
+          guard let victim = state.allocation(id)?.value else { return false }
+          return victim.jobKey != stored.key && victim.isSuspended && !victim.isClientTerminal
+        }
+    }
+    guard let first = waiting.min(by: { $0.name < $1.name }) else { return [] }
+
+    let others = waiting.count > 1 ? " and \(counted(waiting.count - 1, "other"))" : ""
+    return ["\(first.name)\(others) cannot start until preempted work has saved its checkpoint and stopped"]
   }
 
   /// The writers that were lost after this allocation had been placed to succeed them.
@@ -153,6 +169,11 @@ public struct PlacementExplanation {
     let farthest: NodeSurvey.Distance = job.runsOnEveryNode && !runsNowhere ? .full : .infeasible
     group.reasons = words.sentences(
       for: reasons, of: spec.name, nodes: survey.sentences(upTo: farthest, showsNodes: showsNodes))
+    if first.code == .resources, survey.isPriorityTooClose(own: allocations) {
+      group.reasons.append(
+        "work of a lower priority holds the capacity, but that priority is too close to the job's own: "
+          + "preemption needs a difference of \(NodeObstacles.priorityGap)")
+    }
     if case let earlier = outdated.count + excluded.count, earlier > 0 {
       group.reasons.append("an earlier version keeps running with \(counted(earlier, "allocation"))")
     }

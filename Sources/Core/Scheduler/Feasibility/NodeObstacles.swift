@@ -4,6 +4,9 @@ package import State
 
 /// Finds, node by node, the requirements of a group that are not met.
 package struct NodeObstacles {
+  /// By how much a job's priority has to exceed that of its victims.
+  package static let priorityGap: Int = NodePreemption.priorityGap
+
   private let state: StateReader
   private let columns: NodeColumns
   private let job: Job
@@ -74,6 +77,26 @@ package struct NodeObstacles {
       // A core that nobody has is not to be had where its megahertz are taken by others, or reserved.
       let each = columns.nodes[slot].map { CorePower($0.value).megahertzPerCore } ?? 0
       return each > 0 ? min(left, Int64(free.cpu) / each) : left
+    }
+  }
+
+  /// Whether the job may preempt, and one of these nodes could take it but for work whose priority is only a little lower.
+  package func isPriorityTooClose(on slots: [Int], own allocations: [StoredAllocation]) -> Bool {
+    guard let scope = PreemptionSwitch.scope(of: job, state) else { return false }
+
+    var own = PresentAllocations()
+    for allocation in allocations {
+      if let slot = columns.slot(of: allocation.nodeID) {
+        own.insert(allocation.id, slot: slot, group: allocation.groupName)
+      }
+    }
+
+    let aboveAllLower = job.effectivePriority + NodePreemption.priorityGap - 1
+    var preemption = NodePreemption(requirement: requirement, state: state, priority: aboveAllLower, own: own)
+    let use = NodeUse(columns)
+    return slots.contains { slot in
+      let highest = preemption.solve(slot, use: use, stopped: [])?.sacrifice.priorities.first
+      return highest.map { Int($0) > scope.highestVictim } ?? false
     }
   }
 

@@ -13,10 +13,15 @@ struct NodePreemption {
   /// The job's own allocations, which it doesn't preempt.
   let own: PresentAllocations
   private var search = PreemptionSearch()
+  private var gangs: [JobKey: RunningGang] = [:]
   // The node that was surveyed last. The arrays are kept from node to node for their storage.
   private var ask = Demand(cpu: 0, memory: 0, disk: 0)
   private var need = PreemptionSearch.Amounts(repeating: 0)
   private var candidates: [PreemptionSearch.Candidate] = []
+  /// A gang is one candidate. By that candidate's id, the gang's other members on the node.
+  private var peers: [Identifier: [Identifier]] = [:]
+  /// Members of broken gangs. They are victims that cost nothing, and `need` counts them as gone.
+  private var doomed: [Identifier] = []
   private var places: [HeldAllocation] = []
 
   init(requirement: GroupRequirement, state: StateReader, priority: Int, own: PresentAllocations) {
@@ -46,9 +51,9 @@ struct NodePreemption {
   mutating func solve(_ slot: Int, use: NodeUse, stopped: Set<Identifier>) -> Solution? {
     guard survey(slot, use: use, stopped: stopped) else { return nil }
     guard asksNamedThings, let node = use.columns.nodes[slot]?.value else {
-      return solution(ask, need, candidates, places, settled: [])
+      return solution(need, candidates, settled: [], linkGroups: 0)
     }
-    return solveNamed(slot, node, use, stopped, ask, need)
+    return solveNamed(slot, node, use, stopped)
   }
 
   /// Gathers what a node lacks and who may go from it; false for one that is gone.
@@ -77,7 +82,53 @@ struct NodePreemption {
     if use.columns.allocationLimit[slot] > 0 {
       for index in candidates.indices { candidates[index].freed[3] = 1 }
     }
+
+    peers.removeAll(keepingCapacity: true)
+    doomed.removeAll(keepingCapacity: true)
+    if places.contains(where: \.hasGangOrGrants) { countGangsAndDevices(stopped: stopped) }
     return true
+  }
+
+  /// Gives each candidate the cost of all that stops with it, and joins the members of a gang into one.
+  private mutating func countGangsAndDevices(stopped: Set<Identifier>) {
+    var joined: [PreemptionSearch.Candidate] = []
+    var positions: [JobKey: Int] = [:]
+
+    for var candidate in candidates {
+      guard let allocation = state.allocation(candidate.id)?.value else { continue }
+      guard let gang = gang(of: allocation) else {
+        candidate.devices = allocation.deviceCount
+        joined.append(candidate)
+        continue
+      }
+
+      if gang.isBroken(byStopping: stopped) {
+        doomed.append(candidate.id)
+        need &-= candidate.freed
+      } else if let position = positions[allocation.jobKey] {
+        joined[position].freed &+= candidate.freed
+        peers[joined[position].id, default: []].append(candidate.id)
+      } else {
+        candidate.stops = max(gang.members.count, 1)
+        candidate.demand = gang.demand
+        candidate.devices = gang.devices
+        positions[allocation.jobKey] = joined.count
+        joined.append(candidate)
+      }
+    }
+    candidates = joined
+  }
+
+  /// Nil for an allocation that is in no gang.
+  mutating func gang(of allocation: StoredAllocation) -> RunningGang? {
+    guard allocation.job.value.gang == true else { return nil }
+
+    if gangs[allocation.jobKey] == nil { gangs[allocation.jobKey] = RunningGang(allocation.jobKey, state) }
+    return gangs[allocation.jobKey]
+  }
+
+  private func members(of candidate: PreemptionSearch.Candidate) -> [Identifier] {
+    [candidate.id] + peers[candidate.id, default: []]
   }
 
   /// A number that a node shares with those that lack the same and where the same may go; nil for one that is gone.
@@ -90,6 +141,8 @@ struct NodePreemption {
     let lack = look(slot, use, stopped) { item in
       let first = RandomBits.mix(word(item.demand.cpu, item.demand.memory))
       sum &+= RandomBits.mix(first &+ word(item.demand.disk, Int32(item.priority)))
+      // Equal demands do not say what else stops.
+      if item.hasGangOrGrants { sum &+= RandomBits.mix(UInt64(slot) &+ 1) }
     }
     guard let need = lack?.need else { return nil }
 
@@ -135,78 +188,64 @@ struct NodePreemption {
   }
 
   private mutating func solution(
-    _ ask: Demand, _ need: PreemptionSearch.Amounts, _ candidates: [PreemptionSearch.Candidate],
-    _ places: [HeldAllocation], settled: [HeldAllocation]
+    _ need: PreemptionSearch.Amounts, _ candidates: [PreemptionSearch.Candidate],
+    settled: [PreemptionSearch.Candidate], linkGroups: Int
   ) -> Solution? {
-    var total = Demand(cpu: 0, memory: 0, disk: 0)
-    func add(_ demand: Demand) {
-      total.cpu &+= demand.cpu
-      total.memory &+= demand.memory
-      total.disk &+= demand.disk
+    func total(_ candidates: [PreemptionSearch.Candidate]) -> Demand {
+      candidates.reduce(Demand(cpu: 0, memory: 0, disk: 0)) { sum, next in
+        Demand(
+          cpu: sum.cpu &+ next.demand.cpu, memory: sum.memory &+ next.demand.memory, disk: sum.disk &+ next.demand.disk)
+      }
     }
-    for item in settled { add(item.demand) }
-    guard let chosen = search.victims(ask: ask, need: need, among: candidates, alreadyFreed: total) else { return nil }
-    var victims: [Identifier] = []
-    var priorities: [Int16] = []
-    victims.reserveCapacity(settled.count + chosen.count)
-    priorities.reserveCapacity(settled.count + chosen.count)
-    for item in settled {
-      victims.append(item.id)
-      priorities.append(item.priority)
+    guard let found = search.victims(ask: ask, need: need, among: candidates, alreadyFreed: total(settled)) else {
+      return nil
     }
-    for index in chosen {
-      add(places[index].demand)
-      victims.append(places[index].id)
-      priorities.append(places[index].priority)
-    }
-    priorities.sort(by: >)
-    return Solution(
-      victims: victims,
-      sacrifice: PreemptionCost(priorities: priorities, distance: PreemptionCost.distance(ask: ask, freed: total)))
+
+    let chosen = settled + found.map { candidates[$0] }
+    let sacrifice = PreemptionCost(
+      priorities: chosen.flatMap { repeatElement($0.priority, count: $0.stops) }.sorted(by: >),
+      devices: chosen.reduce(0) { $0 + $1.devices }, distance: PreemptionCost.distance(ask: ask, freed: total(chosen)),
+      linkGroups: linkGroups)
+    return Solution(victims: doomed + chosen.flatMap { members(of: $0) }, sacrifice: sacrifice)
   }
 
   // MARK: Ports, volumes, cores, devices
 
-  private mutating func solveNamed(
-    _ slot: Int, _ node: Node, _ use: NodeUse, _ stopped: Set<Identifier>, _ ask: Demand,
-    _ need: PreemptionSearch.Amounts
-  ) -> Solution? {
-    let (columns, candidates, places) = (use.columns, candidates, places)
+  private mutating func solveNamed(_ slot: Int, _ node: Node, _ use: NodeUse, _ stopped: Set<Identifier>) -> Solution? {
+    let (columns, candidates) = (use.columns, candidates)
     var holdings = use.holdings(slot)
-    for item in columns.held[slot] where item.isStopping || stopped.contains(item.id) {
+    for item in columns.held[slot] where item.isStopping || stopped.contains(item.id) || doomed.contains(item.id) {
       if let allocation = state.allocation(item.id)?.value { holdings.give(allocation) }
     }
-    let records = places.map { state.allocation($0.id)?.value }
+    let records = candidates.map { members(of: $0).compactMap { state.allocation($0)?.value } }
     // Whoever holds a static port or the volume has to go, whatever else is short.
-    var settled: [Int] = []
-    let wanted: [(port: UInt16, key: String)] = staticPorts(on: node, beside: holdings, candidates: records)
-    for index in places.indices {
-      if let record = records[index], isInTheWay(record, of: wanted, node) { settled.append(index) }
-    }
+    let wanted = staticPorts(on: node, beside: holdings, candidates: records.flatMap { $0 })
+    let settled = records.indices.filter { records[$0].contains { isInTheWay($0, of: wanted, node) } }
     var left = holdings
-    for index in settled { if let record = records[index] { left.give(record) } }
+    for index in settled { for record in records[index] { left.give(record) } }
     if PortAssignment.obstacle(requirement.network.ports, on: node, beside: left.ports) != nil { return nil }
     for request in requirement.writtenVolumes where !request.perAlloc {
       if let claim = VolumeClaim(request, index: 0), !left.named.admits(claim, on: node) { return nil }
     }
     let isSettled = Set(settled)
-    let open = places.indices.filter { !isSettled.contains($0) }
+    let open = candidates.indices.filter { !isSettled.contains($0) }
     var baseNeed = need
     for index in settled { baseNeed &-= candidates[index].freed }
 
     var best: Solution?
     let pools = PreemptionPools(
-      node: node, cores: columns.cores[slot], use: left.named, candidates: open.compactMap { records[$0] })
+      node: node, cores: columns.cores[slot], use: left.named, candidates: open.flatMap { records[$0] })
     for alternative in pools.alternatives(for: requirement.grants) {
       var extended = open.map { candidates[$0] }
       var needed = baseNeed
-      for (number, pool) in alternative.enumerated() {
+      for (number, pool) in alternative.pools.enumerated() {
         needed[4 + number] = Int32(clamping: pool.count - pool.free)
         for (position, index) in open.enumerated() {
-          extended[position].freed[4 + number] = pool.freed(by: records[index])
+          extended[position].freed[4 + number] = records[index].reduce(0) { $0 + pool.freed(by: $1) }
         }
       }
-      let found = solution(ask, needed, extended, open.map { places[$0] }, settled: settled.map { places[$0] })
+      let found = solution(
+        needed, extended, settled: settled.map { candidates[$0] }, linkGroups: alternative.linkGroups)
       guard let found, best.map({ found.sacrifice < $0.sacrifice }) ?? true else { continue }
       best = found
     }
@@ -214,7 +253,7 @@ struct NodePreemption {
   }
 
   /// Each static port with the address to take it on: one where it is free, or else one where only candidates hold it.
-  private func staticPorts(on node: Node, beside holdings: Holdings, candidates: [StoredAllocation?])
+  private func staticPorts(on node: Node, beside holdings: Holdings, candidates: [StoredAllocation])
     -> [(port: UInt16, key: String)]
   {
     requirement.network.ports.compactMap { request in
@@ -222,7 +261,7 @@ struct NodePreemption {
       let keys: [String] = request.addresses(on: node).map(\.key)
       guard keys.count > 1 else { return keys.first.map { (port, $0) } }
       var emptied: Holdings = holdings
-      for case let record? in candidates { emptied.give(record) }
+      for record in candidates { emptied.give(record) }
       let key: String? =
         keys.first { !holdings.ports.isUsed(port, on: $0) } ?? keys.first { !emptied.ports.isUsed(port, on: $0) }
       return key.map { (port, $0) }
@@ -263,7 +302,7 @@ struct NodePreemption {
     let others = use.columns.held[slot].filter { item in
       !item.isStopping && !stopped.contains(item.id) && scope.includes(item, state)
         && !own.contains(item.id) && !victims.contains(item.id)
-    }.sorted { ($0.priority, $0.id) < ($1.priority, $1.id) }
+    }.sorted { ($0.priority, $0.hasGangOrGrants ? 1 : 0, $0.id) < ($1.priority, $1.hasGangOrGrants ? 1 : 0, $1.id) }
     victims += others.map(\.id)
     guard carryOut(slot, victims, index: index, use: use, stopped: stopped, random: &random) != nil else { return nil }
     for item in others.reversed() {

@@ -23,9 +23,10 @@ struct PreemptionPools {
     let free: Int
     /// For the slots of one shared device: the task that asks, which may have only one of them.
     var task: String?
+    /// Over how many link groups the devices that are taken from it may be spread.
+    var linkGroups: Int = 0
 
-    func freed(by allocation: StoredAllocation?) -> Int32 {
-      guard let allocation else { return 0 }
+    func freed(by allocation: StoredAllocation) -> Int32 {
       var sum = 0
       for grant in allocation.grants.values {
         switch members {
@@ -44,8 +45,21 @@ struct PreemptionPools {
   /// How many ways of serving the requests are looked at; enough for any choice among eight shared devices.
   private static let maximumAlternatives: Int = 70
 
-  /// The ways to serve all requests: for each way which pools, and how many of each.
-  func alternatives(for requirement: GrantRequirement) -> [[Pool]] {
+  /// The ways to serve all requests: for each way the pools that are short, and how many are needed of each.
+  func alternatives(for requirement: GrantRequirement) -> [(pools: [Pool], linkGroups: Int)] {
+    var all = ways(for: requirement, keepsLinks: false)
+    // Pools of several requests could overlap, and would then count a device twice.
+    let requests = requirement.tasks.flatMap(\.devices)
+    if requests.count == 1, requests[0].count > 1 { all += ways(for: requirement, keepsLinks: true) }
+
+    // Pools beyond what the search can hold are left to `NodePreemption.choice`, which preempts more until the group fits.
+    return all.map { way in
+      let short = Self.merged(way).filter { $0.count > $0.free }
+      return (Array(short.prefix(PreemptionSearch.maximumExtras - 1)), way.reduce(0) { $0 + $1.linkGroups })
+    }
+  }
+
+  private func ways(for requirement: GrantRequirement, keepsLinks: Bool) -> [[Pool]] {
     var ways: [[Pool]] = [[]]
     func extend(_ options: ([Pool]) -> [[Pool]]) {
       var longer: [[Pool]] = []
@@ -67,23 +81,45 @@ struct PreemptionPools {
     var comparison = OperandComparison()
     for task in requirement.tasks {
       for request in task.devices {
-        let groups: [(name: String, usable: [NodeDevice])] = (node.nodeResources?.devices ?? [])
-          .map { ($0.groupName, request.usable(in: $0, comparing: &comparison)) }
+        let groups: [(resource: NodeDeviceResource, usable: [NodeDevice])] = (node.nodeResources?.devices ?? [])
+          .map { ($0, request.usable(in: $0, comparing: &comparison)) }
           .filter { $0.1.count >= request.count }
         extend { way in
-          groups.flatMap { group -> [[Pool]] in
-            if group.usable.contains(where: { $0.slots > 1 }) {
-              return slotChoices(request.count, of: group.usable, in: group.name, for: task.name, beside: way)
+          groups.flatMap { resource, usable -> [[Pool]] in
+            let name = resource.groupName
+            if usable.contains(where: { $0.slots > 1 }) {
+              return keepsLinks ? [] : slotChoices(request.count, of: usable, in: name, for: task.name, beside: way)
             }
-            let members = Set(group.usable.map { DeviceInstance(group: group.name, id: $0.id) })
-            let free: Int = members.count { !use.devices.contains($0) }
-            return [[Pool(members: .devices(members), count: request.count, free: free)]]
+            if keepsLinks { return linkedPools(request.count, of: usable, in: resource).map { [$0] } }
+            return [[pool(of: usable, in: name, count: request.count, linkGroups: request.count)]]
           }
         }
       }
     }
-    // Pools beyond what the search can hold are left to `NodePreemption.choice`, which preempts more until the group fits.
-    return ways.map { Array(Self.merged($0).filter { $0.count > $0.free }.prefix(PreemptionSearch.maximumExtras - 1)) }
+    return ways
+  }
+
+  private func pool(of devices: [NodeDevice], in group: String, count: Int, linkGroups: Int) -> Pool {
+    let members = Set(devices.map { DeviceInstance(group: group, id: $0.id) })
+    let free = members.count { !use.devices.contains($0) }
+    return Pool(members: .devices(members), count: count, free: free, linkGroups: linkGroups)
+  }
+
+  /// One pool for each smallest set of link groups that has `count` devices.
+  private func linkedPools(_ count: Int, of devices: [NodeDevice], in resource: NodeDeviceResource) -> [Pool] {
+    var byLink: [Int64: [NodeDevice]] = [:]
+    for device in devices {
+      let position = DeviceTopology.Position(of: device, in: resource, nodeOfBus: [:])
+      if let link = position.linkGroup { byLink[link, default: []].append(device) }
+    }
+
+    let links = byLink.sorted { ($1.value.count, $0.key) < ($0.value.count, $1.key) }.map(\.value)
+    guard let last = links.indices.first(where: { links[...$0].joined().count >= count }) else { return [] }
+
+    let sets = Self.combinations(of: last + 1, among: links).map { Array($0.joined()) }
+    return sets.filter { $0.count >= count }.map {
+      pool(of: $0, in: resource.groupName, count: count, linkGroups: last + 1)
+    }
   }
 
   private func pool(of cores: [UInt16], count: Int) -> Pool {
@@ -101,19 +137,24 @@ struct PreemptionPools {
       let taken: [Pool] = way.filter { $0.has(devices: members) }
       if taken.contains(where: { $0.task == task }) { continue }
       let pool = Pool(
-        members: .devices(members), count: 1, free: use.devices.freeSlots(of: instance, in: group), task: task)
+        members: .devices(members), count: 1, free: use.devices.freeSlots(of: instance, in: group), task: task,
+        linkGroups: 1)
       let holders: [StoredAllocation] = candidates.filter { pool.freed(by: $0) > 0 }
       let left: Int = pool.free - taken.count
       if left + holders.reduce(0, { $0 + Int(pool.freed(by: $1)) }) <= 0 { continue }
       options.append((pool, left, holders.map { Int($0.priority) }.min() ?? 0, instance.id))
     }
     options.sort { ($1.left, $0.priority, $0.id) < ($0.left, $1.priority, $1.id) }
-    var choices: [[Pool]] = []
+    return Self.combinations(of: count, among: options.map(\.pool))
+  }
+
+  /// The first `maximumAlternatives` combinations, in lexicographic order.
+  private static func combinations<Option>(of count: Int, among options: [Option]) -> [[Option]] {
+    var choices: [[Option]] = []
     if options.count < count { return choices }
-    // Combinations in lexicographic order.
     var positions: [Int] = Array(0..<count)
     while choices.count < Self.maximumAlternatives {
-      choices.append(positions.map { options[$0].pool })
+      choices.append(positions.map { options[$0] })
       guard let last = positions.indices.last(where: { positions[$0] < options.count - count + $0 }) else { break }
       positions[last] += 1
       for next in (last + 1)..<count { positions[next] = positions[next - 1] + 1 }

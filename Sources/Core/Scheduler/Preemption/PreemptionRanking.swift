@@ -47,6 +47,8 @@ struct PreemptionRanking {
   private var solutions: [Int: NodePreemption.Solution] = [:]
   /// By slot; -1 for nodes that don't suit.
   private var revisions: [Int32]
+  /// The nodes of the gangs that the last choice breaks, where preemption has become cheaper.
+  private var nodesOfBrokenGangs: Set<Identifier> = []
 
   init(_ preemption: NodePreemption, ranking: GroupRanking, use: NodeUse, stopped: Set<Identifier>) {
     self.preemption = preemption
@@ -99,6 +101,10 @@ struct PreemptionRanking {
     }
     guard let (best, sacrifice) = found else { return nil }
     var choice = best
+    for victim in choice.victims {
+      guard let gang = preemption.gang(of: victim.value), !gang.isBroken(byStopping: stopped) else { continue }
+      nodesOfBrokenGangs.formUnion(gang.nodes)
+    }
     if explaining > 0 {
       let gone = stopped.union(choice.victims.map(\.value.id)).union(choice.startsAfter)
       let own = ranking.explanation(
@@ -162,8 +168,14 @@ struct PreemptionRanking {
     if groups.first?.members.isEmpty == true { groups.removeFirst() }
   }
 
-  /// Looks again at a node that the plan has changed.
+  /// Looks again at a node that the plan has changed, and at the other nodes of the gangs that it has preempted there.
   mutating func changed(_ slot: Int, ranking: GroupRanking, use: NodeUse, stopped: Set<Identifier>) {
+    let others = nodesOfBrokenGangs.compactMap { use.columns.slot(of: $0) }.filter { $0 != slot }.sorted()
+    nodesOfBrokenGangs = []
+    for slot in [slot] + others { review(slot, ranking, use, stopped) }
+  }
+
+  private mutating func review(_ slot: Int, _ ranking: GroupRanking, _ use: NodeUse, _ stopped: Set<Identifier>) {
     if revisions[slot] < 0 { return }
     revisions[slot] += 1
     solutions[slot] = nil

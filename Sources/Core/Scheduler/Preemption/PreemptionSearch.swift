@@ -1,15 +1,22 @@
 import Codec
 import State
 
-/// What a preemption costs, the smaller the better: first how many allocations are sacrificed at each priority, the
-/// highest priority first; then how far what is freed is from what is asked.
+/// What a preemption costs, the smaller the better. The fields are compared in their order, and count all that stops: a member
+/// of a gang takes the whole gang with it.
 struct PreemptionCost: Comparable {
-  /// The victims' priorities, highest first.
+  /// The priority of each allocation that stops, highest first.
   let priorities: [Int16]
+  /// How many devices these hold.
+  var devices: Int = 0
+  /// How far their resources are from what is asked.
   let distance: Double
+  /// Over how many link groups the new allocation's devices may be spread.
+  var linkGroups: Int = 0
 
   static func < (left: PreemptionCost, right: PreemptionCost) -> Bool {
-    if left.priorities == right.priorities { return left.distance < right.distance }
+    if left.priorities == right.priorities {
+      return (left.devices, left.distance, left.linkGroups) < (right.devices, right.distance, right.linkGroups)
+    }
     // In descending order, fewer of the highest priority that differs is what comes first lexicographically.
     return left.priorities.lexicographicallyPrecedes(right.priorities)
   }
@@ -39,10 +46,10 @@ struct PreemptionCost: Comparable {
 /// Finds the smallest sacrifice (`PreemptionCost`) that frees what is needed on one node.
 ///
 /// The priorities are gone through from the highest down. At each the number of victims is raised from 0 until the rest can
-/// be had from what lies below, so the first number that works is the smallest; among sets of equal numbers the distance
-/// decides. Allocations that free the same are one kind, of which only the number matters, and a branch that even the most
-/// generous victims can't save is cut: what remains is small on real nodes. Beyond `maximumSteps` the best that was found
-/// until then counts, which is always enough and never more than needed in one single place.
+/// be had from what lies below, so the first number that works is the smallest; among sets of equal numbers the devices
+/// and the distance decide. Candidates that free and cost the same are one kind, of which only the number matters, and a
+/// branch that even the most generous victims can't save is cut: what remains is small on real nodes. Beyond `maximumSteps` the
+/// best that was found until then counts, which is always enough and never more than needed in one single place.
 ///
 /// One value serves many nodes: its buffers are used again.
 struct PreemptionSearch {
@@ -50,10 +57,15 @@ struct PreemptionSearch {
   typealias Amounts = SIMD16<Int32>
   static let maximumExtras = 13
 
+  /// An allocation, or all members of one gang on the node.
   struct Candidate {
     let priority: Int16
-    let demand: Demand
-    /// What of the need it frees: CPU, memory and disk of `demand`, and then cores, devices, places on the node.
+    /// How many allocations stop with it, on any node; at least 1.
+    var stops: Int = 1
+    /// What these allocations hold together.
+    var demand: Demand
+    var devices: Int = 0
+    /// What of the need it frees on this node: CPU, memory and disk, and then places on the node, cores and devices.
     var freed: Amounts
     /// Decides between equal ones, so that their order means nothing.
     let id: Identifier
@@ -73,7 +85,9 @@ struct PreemptionSearch {
   /// Equal candidates: a range of `order`.
   private struct Kind {
     let priority: Int16
+    let stops: Int
     let demand: Demand
+    let devices: Int
     let freed: Amounts
     let members: Range<Int>
   }
@@ -81,6 +95,7 @@ struct PreemptionSearch {
   /// The kinds of one priority.
   private struct Level {
     var kinds: Range<Int>
+    /// How many allocations stop with all of them.
     var size: Int
     /// What all of them free.
     var total: Amounts
@@ -89,7 +104,7 @@ struct PreemptionSearch {
     /// What all priorities below free.
     var below: Amounts
 
-    /// No less than what so many of them can free.
+    /// No less than what can be freed by stopping so many allocations.
     func most(_ count: Int) -> Amounts {
       if count >= size { return total }
       return pointwiseMin(total, greatest &* Amounts(repeating: Int32(count)))
@@ -110,7 +125,7 @@ struct PreemptionSearch {
   private var numbers: [Int] = []
   private var bestCounts: [Int] = []
   private var bestNumbers: [Int] = []
-  private var bestDistance: Double?
+  private var best: (devices: Int, distance: Double)?
   private var ranks: [Rank] = []
 
   /// The victims' places among the candidates.
@@ -132,7 +147,7 @@ struct PreemptionSearch {
     self.ask = ask
     arrange(candidates)
     _ = descend(0, Amounts(repeating: 0), alreadyFreed)
-    guard bestDistance != nil else { return greedy() }
+    guard best != nil else { return greedy() }
     var result: [Int] = []
     for (place, kind) in kinds.enumerated() where bestNumbers[place] > 0 {
       result += order[kind.members.lowerBound..<kind.members.lowerBound + bestNumbers[place]]
@@ -151,26 +166,30 @@ struct PreemptionSearch {
       let candidate = candidates[order[place]]
       if place + 1 < order.count {
         let next = candidates[order[place + 1]]
-        if next.priority == candidate.priority, next.freed == candidate.freed { continue }
+        let costsTheSame =
+          next.stops == candidate.stops && next.devices == candidate.devices && next.demand == candidate.demand
+        if next.priority == candidate.priority, next.freed == candidate.freed, costsTheSame { continue }
       }
       kinds.append(
         Kind(
-          priority: candidate.priority, demand: candidate.demand, freed: candidate.freed, members: start..<place + 1))
+          priority: candidate.priority, stops: candidate.stops, demand: candidate.demand, devices: candidate.devices,
+          freed: candidate.freed, members: start..<place + 1))
       start = place + 1
     }
     levels.removeAll(keepingCapacity: true)
     for (place, kind) in kinds.enumerated() {
       let total = kind.freed &* Amounts(repeating: Int32(kind.members.count))
+      let size = kind.stops * kind.members.count
       if place > 0, kinds[place - 1].priority == kind.priority {
         let last = levels.count - 1
         levels[last].kinds = levels[last].kinds.lowerBound..<place + 1
-        levels[last].size += kind.members.count
+        levels[last].size += size
         levels[last].total &+= total
         levels[last].greatest = pointwiseMax(levels[last].greatest, kind.freed)
       } else {
         levels.append(
           Level(
-            kinds: place..<place + 1, size: kind.members.count, total: total, greatest: kind.freed,
+            kinds: place..<place + 1, size: size, total: total, greatest: kind.freed,
             below: Amounts(repeating: 0)))
       }
     }
@@ -180,7 +199,7 @@ struct PreemptionSearch {
       below &+= levels[level].total
     }
     steps = Self.maximumSteps
-    bestDistance = nil
+    best = nil
     counts.removeAll(keepingCapacity: true)
     for _ in levels { counts.append(0) }
     numbers.removeAll(keepingCapacity: true)
@@ -189,6 +208,9 @@ struct PreemptionSearch {
 
   private static func precedes(_ left: Candidate, _ leftIndex: Int, _ right: Candidate, _ rightIndex: Int) -> Bool {
     if left.priority != right.priority { return left.priority > right.priority }
+    // `greedy` takes from the end.
+    if left.stops != right.stops { return left.stops > right.stops }
+    if left.devices != right.devices { return left.devices > right.devices }
     for dimension in 0..<Amounts.scalarCount where left.freed[dimension] != right.freed[dimension] {
       return left.freed[dimension] > right.freed[dimension]
     }
@@ -202,7 +224,7 @@ struct PreemptionSearch {
 
   /// Whether the counts so far, with `count` at `level`, can still be at least as good as the best.
   private func isPromising(_ level: Int, _ count: Int) -> Bool {
-    guard bestDistance != nil else { return true }
+    guard best != nil else { return true }
     for earlier in 0..<level where counts[earlier] != bestCounts[earlier] {
       return counts[earlier] < bestCounts[earlier]
     }
@@ -226,25 +248,20 @@ struct PreemptionSearch {
   /// All levels are decided: takes the set if it is better than the best.
   private mutating func conclude(_ freed: Amounts, _ total: Demand) -> Bool {
     if any(freed .< need) { return false }
-    let distance = PreemptionCost.distance(ask: ask, freed: total)
-    if let known = bestDistance {
-      for place in counts.indices where counts[place] != bestCounts[place] {
-        if counts[place] > bestCounts[place] { return true }
-        return take(distance)
-      }
-      return distance < known ? take(distance) : true
+    let devices = kinds.indices.reduce(0) { $0 + kinds[$1].devices * numbers[$1] }
+    let cost = (devices, PreemptionCost.distance(ask: ask, freed: total))
+    if let best {
+      let isBetter = counts == bestCounts ? cost < best : counts.lexicographicallyPrecedes(bestCounts)
+      guard isBetter else { return true }
     }
-    return take(distance)
-  }
 
-  private mutating func take(_ distance: Double) -> Bool {
     bestCounts = counts
     bestNumbers = numbers
-    bestDistance = distance
+    best = cost
     return true
   }
 
-  /// Every way to take `count` victims of the level from the kinds at `place` on.
+  /// Every way to stop `count` allocations of the level with the kinds at `place` on.
   private mutating func choose(
     _ count: Int, from place: Int, _ level: Int, _ freed: Amounts, _ total: Demand
   ) -> Bool {
@@ -254,14 +271,14 @@ struct PreemptionSearch {
     if !covers(freed, levels[level].most(count), levels[level].below) { return false }
     let kind = kinds[place]
     var found = false
-    for number in stride(from: min(count, kind.members.count), through: 0, by: -1) {
+    for number in stride(from: min(count / kind.stops, kind.members.count), through: 0, by: -1) {
       let times = Int32(number)
       let sum = Demand(
         cpu: total.cpu &+ kind.demand.cpu &* times, memory: total.memory &+ kind.demand.memory &* times,
         disk: total.disk &+ kind.demand.disk &* times)
       numbers[place] = number
       if choose(
-        count - number, from: place + 1, level, freed &+ kind.freed &* Amounts(repeating: times), sum)
+        count - number * kind.stops, from: place + 1, level, freed &+ kind.freed &* Amounts(repeating: times), sum)
       {
         found = true
       }
@@ -306,7 +323,7 @@ extension PreemptionSearch {
   }
 
   /// What has to go at least, without looking for the set: how many of the highest priority that can't be spared. Exact where
-  /// nobody has to go, or one alone is enough. Nil when not even all of them free enough.
+  /// nobody has to go, or one allocation alone is enough. Nil when not even all of them free enough.
   mutating func estimate(ask: Demand, need wanted: Amounts, among candidates: [Candidate]) -> Estimate? {
     let isLacking = wanted .> 0
     if !any(isLacking) {
@@ -321,8 +338,8 @@ extension PreemptionSearch {
         below &+= rank.total
         continue
       }
-      if let distance = leastDistance(ask, need, rank.priority, candidates) {
-        return Estimate(sacrifice: PreemptionCost(priorities: [rank.priority], distance: distance), isExact: true)
+      if let cost = cheapestSingle(ask, need, rank.priority, candidates) {
+        return Estimate(sacrifice: cost, isExact: true)
       }
       var count = 1
       while count < rank.size,
@@ -351,12 +368,16 @@ extension PreemptionSearch {
     ranks.sort { $0.priority < $1.priority }
   }
 
-  /// Of those at a priority that are enough by themselves, the one that fits best; nil where there is none.
-  private func leastDistance(_ ask: Demand, _ need: Amounts, _ priority: Int16, _ candidates: [Candidate]) -> Double? {
-    var least: Double?
-    for candidate in candidates where candidate.priority == priority && !any(candidate.freed .< need) {
-      least = min(least ?? .infinity, PreemptionCost.distance(ask: ask, freed: candidate.demand))
+  /// The least cost of one allocation of this priority that is enough by itself; nil where there is none.
+  private func cheapestSingle(_ ask: Demand, _ need: Amounts, _ priority: Int16, _ candidates: [Candidate])
+    -> PreemptionCost?
+  {
+    var least: (devices: Int, distance: Double)?
+    for candidate in candidates where candidate.priority == priority && candidate.stops == 1 {
+      if any(candidate.freed .< need) { continue }
+      let cost = (candidate.devices, PreemptionCost.distance(ask: ask, freed: candidate.demand))
+      if least.map({ cost < $0 }) ?? true { least = cost }
     }
-    return least
+    return least.map { PreemptionCost(priorities: [priority], devices: $0.devices, distance: $0.distance) }
   }
 }

@@ -82,6 +82,23 @@ import Testing
     #expect(cluster.running("train").count == 2 && !cluster.started.contains("later"))
   }
 
+  @Test(arguments: [(50, true), (55, false), (55, true), (60, true)])
+  func jobWhyNamesAClosePriorityAndAVictimsCheckpoint(priority: Int, preempts: Bool) throws {
+    var cluster = PlayedCluster.batch(nodes: 2)
+    try cluster.configure(#"{"PreemptionConfig": {"BatchSchedulerEnabled": \#(preempts)}}"#)
+    try cluster.submit(training(gang: false, attempts: 2))
+    cluster.run(for: .seconds(10))
+    // The victim cannot end while its node hears nothing.
+    for allocation in cluster.placed { cluster.disconnect(allocation.nodeID) }
+    try cluster.submit(work("urgent", job: "priority = \(priority)"))
+    cluster.run(for: .seconds(1))
+
+    let why = try #require(PlacementExplanation.explain(JobKey("default", "urgent"), cluster.waits))
+    let reasons = why.groups.flatMap(\.reasons)
+    #expect(reasons.contains { $0.contains("too close") } == (priority == 55 && preempts))
+    #expect(why.waiting.contains { $0.contains("saved its checkpoint") } == (priority == 60))
+  }
+
   @Test func aNodeThatIsLostDuringTheNoticeIsNotWaitedFor() throws {
     var cluster = PlayedCluster.batch(nodes: 3)
     try cluster.submit(training(gang: false, attempts: 2))
