@@ -156,6 +156,12 @@ bench.neighbours.about = a service's p99 latency beside each kind of hog, and on
 bench.neighbours.needs = packages-docker $(BENCH_RELEASE) $(BENCH_NOMAD) $(DOCKERD)
 bench.neighbours.run = Tests/Benchmarks/neighbours.py $(BENCH_PROGRAMS) --nomad $(BENCH_NOMAD) --peers $(DOCKER_PEERS)
 
+bench.neighbours-v2.about = the same in a guest with cgroup v2; its times mean something only with V2_ACCEL=kvm
+bench.neighbours-v2.needs = $(bench.neighbours.needs) $(WHOLE_KERNEL)
+bench.neighbours-v2.run = GUEST_PACKAGES='$(PACKAGES.docker) python3 gcc libc6-dev e2fsprogs' \
+  GUEST_FILES='Tests/Benchmarks $(BENCH_PROGRAMS) $(BENCH_NOMAD) $(DOCKER_PEERS)' \
+  $(IN_GUEST) $(WHOLE_KERNEL) $(HOSTS_FOLDER)/neighbours.log $(bench.neighbours.run) && tail -n 30 $(HOSTS_FOLDER)/neighbours.log
+
 PACKAGES.limits := $(PACKAGES.docker) runsc
 bench.limits.about = what an enforced disk and gVisor add to a start, and that disk's throughput
 bench.limits.needs = packages-limits $(BENCH_RELEASE) $(BUILD)/registry

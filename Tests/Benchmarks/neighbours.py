@@ -1,11 +1,13 @@
 #!/usr/bin/env python3
 """Measures a service's p99 latency beside each kind of hog, on Serai and on Nomad with dockerd, and prints a Markdown table.
 
-Each belongs to a namespace of its own, which on Serai has the limits of docs/operate/teams.md. Needs root, cc, umoci and skopeo.
+Each belongs to a namespace of its own. Serai is measured with default namespaces, whose files lie on the host's file system as
+Docker's do, and with the limits of docs/operate/teams.md, which enforce a disk's size. Needs root, cc, umoci and skopeo.
 """
 
 import contextlib
 import socket
+import statistics
 import sys
 import tempfile
 import time
@@ -105,10 +107,9 @@ def p99(request: bytes, seconds: float) -> float:
     return sorted(latencies)[len(latencies) * 99 // 100] * 1000
 
 
-def measure(program: Path, peers: Path, hogs: list[str], seconds: float) -> dict[str, list[float]]:
-    """For each hog, and for none, the p99 of each kind of request on one orchestrator."""
+def measure(program: Path, peers: Path, hogs: list[str], seconds: float, rounds: int, limits: dict[str, Any]) -> dict[str, list[float]]:
+    """For each hog, and for none, the median over the rounds of the p99 of each kind of request on one orchestrator."""
     with container_agent(program, peers) as agent:
-        limits = {} if agent.is_nomad else {"Isolation": "strict", "TrafficLimits": TRAFFIC_LIMITS}
         for namespace in ("pay", "shop"):
             agent.call("PUT", f"/v1/namespace/{namespace}", {"Name": namespace} | limits)
 
@@ -121,23 +122,27 @@ def measure(program: Path, peers: Path, hogs: list[str], seconds: float) -> dict
             time.sleep(WARM_UP_SECONDS)
             return [p99(request, seconds) for request in REQUESTS.values()]
 
-        figures = {QUIET: latencies()}
-        for kind in hogs:
-            print(f"{program.name}: {kind}", file=sys.stderr)
-            longest = int(len(REQUESTS) * seconds) + 60
-            hog = neighbour_job(kind, "shop", ["hog", kind, longest, HOST, SINK_PORT])
-            agent.register(hog)
-            wait_for(agent, hog, "running")
-            figures[kind] = latencies()
-            stop(agent, hog)
+        # Each round has every hog, so that a slow minute of the host spoils only one figure of each.
+        figures: dict[str, list[list[float]]] = {kind: [] for kind in (QUIET, *hogs)}
+        for number in range(1, rounds + 1):
+            figures[QUIET].append(latencies())
+            for kind in hogs:
+                print(f"{program.name}: round {number}, {kind}", file=sys.stderr)
+                longest = int(len(REQUESTS) * seconds) + 60
+                hog = neighbour_job(f"{kind}-{number}", "shop", ["hog", kind, longest, HOST, SINK_PORT])
+                agent.register(hog)
+                wait_for(agent, hog, "running")
+                figures[kind].append(latencies())
+                stop(agent, hog)
 
         stop(agent, service)
-        return figures
+        return {kind: [statistics.median(column) for column in zip(*rows, strict=True)] for kind, rows in figures.items()}
 
 
 def print_latencies(results: dict[str, dict[str, list[float]]]) -> None:
     """Prints each p99, and how many times its quiet value that is."""
     columns = [f"{name}, {request}" for name in results for request in REQUESTS]
+    print(f"cgroup v{2 if Path('/sys/fs/cgroup/cgroup.controllers').exists() else 1}\n")
     print(f"| hog | {' | '.join(columns)} |\n|---|{'---|' * len(columns)}")
 
     for kind in results["Serai"]:
@@ -150,17 +155,19 @@ def main() -> None:
     """Measures Serai, then Nomad if it is given."""
     parser = argument_parser(__doc__)
     parser.add_argument("--peers", type=lambda path: Path(path).resolve(), required=True, help="unpacked docker packages")
-    parser.add_argument("--seconds", type=float, default=10, help="for each hog and kind of request")
+    parser.add_argument("--seconds", type=float, default=3, help="for each round, hog and kind of request")
+    parser.add_argument("--rounds", type=int, default=7)
     parser.add_argument("--hogs", nargs="+", choices=HOGS, default=list(HOGS))
     arguments = parser.parse_args()
     enter_namespaces()
 
     with running_registry(arguments.peers), neighbour_program() as program:
         with daemon([program, "sink", str(SINK_PORT)], program.parent):
-            settings = (arguments.peers, arguments.hogs, arguments.seconds)
-            results = {"Serai": measure(arguments.programs / "serai", *settings)}
+            settings = (arguments.peers, arguments.hogs, arguments.seconds, arguments.rounds)
+            serai, strict = arguments.programs / "serai", {"Isolation": "strict", "TrafficLimits": TRAFFIC_LIMITS}
+            results = {"Serai": measure(serai, *settings, {}), "Serai, strict": measure(serai, *settings, strict)}
             if arguments.nomad:
-                results["Nomad with Docker"] = measure(arguments.nomad, *settings)
+                results["Nomad with Docker"] = measure(arguments.nomad, *settings, {})
     print_latencies(results)
 
 
