@@ -477,7 +477,7 @@ let testTargets: [Target] = [
     "Node/Allocations/WorkloadTests",
     ["Codec", "Drivers", "Isolation", "Linux", "Model", "Supervisor", "TestKit", "Workload"]),
   tests("Node/Allocations/LifecycleTests", ["Codec", "DriverValues", "Lifecycle", "Model", "TestJobfiles"]),
-  tests("Node/Allocations/RunnerTests", ["Codec", "Linux", "Model", "Runner", "Storage", "TestKit"]),
+  tests("Node/Allocations/RunnerTests", ["Codec", "Isolation", "Linux", "Model", "Runner", "Storage", "TestKit"]),
   tests(
     "Node/Allocations/TemplatesTests",
     ["Codec", "Linux", "Model", "TemplateEngine", "Templates", "TestKit", "Workload"]),

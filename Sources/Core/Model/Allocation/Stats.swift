@@ -48,6 +48,9 @@ public struct ResourceUsage: Record {
   @Indirect public var cpuStats: CpuStats?
   /// Statistics of device plugins, as they report them.
   public var deviceStats: [JSONValue] = []
+  /// What the task has waited for: "cpu", "memory", "disk", and "throttled" for its own CPU limit. Those for which the host has
+  /// counted nothing are left out. An allocation has the highest figures of its tasks.
+  public var pressure: [String: PressureStats] = [:]
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -57,6 +60,29 @@ public struct ResourceUsage: Record {
     v.field(1, "MemoryStats", &_memoryStats)
     v.field(2, "CpuStats", &_cpuStats)
     v.field(3, "DeviceStats", &deviceStats)
+    v.field(215, "Pressure", &pressure, .omitEmpty)
+  }
+}
+
+/// The time in which at least one of a task's threads could not run for one cause.
+public struct PressureStats: Record {
+  /// The keys of `ResourceUsage.pressure`.
+  public enum Cause: String, CaseIterable, Sendable {
+    case cpu, memory, disk, throttled
+  }
+
+  /// Per cent of the time since the last sample.
+  public var percent: Double = 0
+  /// Nanoseconds since the start.
+  public var time: UInt64 = 0
+
+  /// Every field at its default: zero, empty or absent.
+  public init() {}
+
+  /// Each field once, with the tag of the binary format and the name in JSON.
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Percent", &percent)
+    v.field(2, "Time", &time)
   }
 }
 

@@ -173,6 +173,11 @@ extension AllocationRunner {
     if held.memory.memoryMaxMB > 0 {
       readings.gauge("client.allocs.memory.max_allocated", Double(held.memory.memoryMaxMB) * megabyte, labels)
     }
+    for cause in PressureStats.Cause.allCases {
+      guard let pressure = usage.rates.pressure[cause.rawValue] else { continue }
+      let name = "client.allocs.pressure.\(cause.rawValue)_seconds"
+      readings.counter(name, Double(pressure.time) / 1e9, labels, rate: pressure.percent / 100)
+    }
     let seconds: Double = Double(usage.sample.statistics.cpuNanoseconds) / 1e9
     readings.counter("client.allocs.cpu.total_ticks_count", seconds * Double(coreMHz), labels, rate: cpu.totalTicks)
   }

@@ -67,7 +67,7 @@ struct FieldListTests {
     NodeMeshCertificateRequest.self, NodeMeshRequest.self, SignedMeshCertificate.self,
     NodeServicesResponse.self, ObjectDiff.self, OfferedService.self,
     ParameterizedJobConfig.self, PeriodicConfig.self, PeriodicForceResponse.self, PlanAnnotations.self,
-    PointValue.self, Port.self, PortMapping.self, PreemptionConfig.self, RequestedDevice.self,
+    PointValue.self, Port.self, PortMapping.self, PreemptionConfig.self, PressureStats.self, RequestedDevice.self,
     RescheduleEvent.self, ReschedulePolicy.self, RescheduleTracker.self, ResourceUsage.self, Resources.self,
     RestartPolicy.self, RootKey.self, RootKeyRotation.self,
     AuthMethod.self, AuthMethodConfig.self, AuthMethodListStub.self, BindingRule.self, BindingRuleListStub.self,

@@ -57,7 +57,8 @@ enum Canned {
     """
 
   static let usage = """
-    {"Tasks": {"server": {"ResourceUsage": {"MemoryStats": {"RSS": 806912}, "CpuStats": {"TotalTicks": 2.4}}}}}
+    {"Tasks": {"server": {"ResourceUsage": {"MemoryStats": {"RSS": 806912}, "CpuStats": {"TotalTicks": 2.4}}}},
+     "ResourceUsage": {"Pressure": {"disk": {"Percent": 12.4, "Time": 3000000000}}}}
     """
 
   static func evaluation(_ status: String, failed: String = "null", deployment: String = "") -> String {

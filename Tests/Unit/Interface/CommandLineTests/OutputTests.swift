@@ -284,6 +284,7 @@ import Testing
       """,
       "2026-07-23T12:00:00Z  Driver     Found    driver: exec\n",
       "\nAllocation Resource Utilization\nCPU         Memory\n2/4000 MHz  788 KiB/2 GiB\n",
+      "\nUtilization by Allocation\n", "  2 MHz  788 KiB  -         -            12% (3s)   -\n",
       "\nDevice Group Attributes\nDevice Group = acme/gpu/x1\nmemory       = 4 GiB\n",
       "\nAttributes\nos.name = debian\n", "\nMeta\nrack = r1\n",
     ] {

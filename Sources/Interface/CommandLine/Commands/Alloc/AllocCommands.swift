@@ -194,6 +194,10 @@ private func printTask(
     }
     terminal.print(Table.columns(header, rows))
   }
+  if let used = usage?.resourceUsage, !used.pressure.isEmpty {
+    terminal.print("\nTask Pressure:")
+    terminal.print(Table.columns(PressureText.header, [PressureText.cells(used)]))
+  }
   printDeviceStats(usage, detailed: invocation.has("stats"), terminal)
   if invocation.has("stats"), let usage { printUsage(usage, terminal) }
   terminal.print("\nTask Events:")

@@ -191,13 +191,20 @@ struct NodeDetails {
   private func printUsed(_ node: Node, _ allocations: [Allocation]) {
     guard let total = node.nodeResources else { return }
     var (ticks, memory) = (0.0, UInt64(0))
+    var users: [(ticks: Double, row: [String])] = []
     for allocation in allocations where allocation.clientStatus == .running {
       // One that ends meanwhile uses nothing any more.
       let usage: AllocResourceUsage? = try? client.get("/v1/client/allocation/\(allocation.id)/stats")
-      for task in usage?.tasks.values.compactMap(\.resourceUsage) ?? [] {
-        ticks += task.cpuStats?.totalTicks ?? 0
-        memory += task.memoryStats.map { $0.rss > 0 ? $0.rss : $0.usage } ?? 0
-      }
+      guard let tasks = usage?.tasks.values.compactMap(\.resourceUsage) else { continue }
+
+      let ownTicks = tasks.reduce(0) { $0 + ($1.cpuStats?.totalTicks ?? 0) }
+      let ownMemory = tasks.compactMap(\.memoryStats).reduce(UInt64(0)) { $0 + ($1.rss > 0 ? $1.rss : $1.usage) }
+      ticks += ownTicks
+      memory += ownMemory
+
+      let figures = ["\(Int(ownTicks.rounded())) MHz", bytesText(Int(clamping: ownMemory))]
+      let row = [invocation.shown(allocation.id), allocation.name] + figures + PressureText.cells(usage?.resourceUsage)
+      users.append((ownTicks, row))
     }
     let usable = usable(total, node.reservedResources)
     section(
@@ -205,6 +212,10 @@ struct NodeDetails {
       Table.columns(
         ["CPU", "Memory"],
         [["\(Int(ticks.rounded()))/\(usable.cpu) MHz", "\(bytesText(Int(clamping: memory)))/\(usable.memory)"]]))
+
+    if users.isEmpty { return }
+    let rows = users.sorted { $0.ticks > $1.ticks }.map(\.row)
+    section("Utilization by Allocation", Table.columns(["ID", "Name", "CPU", "Memory"] + PressureText.header, rows))
   }
 
   private func printHost(_ stats: HostStats, _ node: Node) {

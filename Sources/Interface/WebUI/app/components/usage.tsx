@@ -20,6 +20,8 @@ export interface Figure {
 }
 
 const keptSamples = 150;
+const pressureLabels = { cpu: "Waiting for CPU", memory: "Waiting for memory", disk: "Waiting for disk", throttled: "Throttled" };
+const percent = (value: number): string => `${Math.round(value)} %`;
 
 class UsageChart extends Component<{ figure: Figure; reading: unknown }, unknown> {
   private samples: Sample[] = [];
@@ -73,7 +75,7 @@ export function deviceFigures(group: DeviceStats): Figure[] {
     const name = `${group.Name} ${id.slice(0, 12)}`;
     const figures: Figure[] = [];
     const busy = Stats?.Attributes?.["GPU utilization"]?.IntNumeratorVal;
-    if (typeof busy === "number") figures.push({ label: name, value: busy, limit: 100, bound: "", unit: (value) => `${value} %` });
+    if (typeof busy === "number") figures.push({ label: name, value: busy, limit: 100, bound: "", unit: percent });
     if (Summary?.IntDenominatorVal) {
       const isMemory = Summary.Unit === "MiB";
       figures.push({
@@ -108,6 +110,10 @@ export function Usage({ allocation, task }: { allocation: Allocation; task?: str
     return !used ? [] : [
       { label: "CPU", value: used.cpu, limit: cpu, bound: "reserved", unit: megahertz },
       { label: "Memory", value: used.memory, limit: memory, bound: "limit", unit: bytes },
+      ...Object.entries(pressureLabels).flatMap(([cause, label]) => {
+        const value = usage?.Pressure?.[cause]?.Percent;
+        return value === undefined ? [] : [{ label, value, limit: 100, bound: "", unit: percent }];
+      }),
       ...(usage?.DeviceStats ?? []).flatMap(deviceFigures),
     ];
   });

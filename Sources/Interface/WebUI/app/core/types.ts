@@ -195,6 +195,7 @@ export interface DeviceStats {
 export interface ResourceUsage {
   MemoryStats: { RSS: number; Usage: number } | null;
   CpuStats: { TotalTicks: number } | null;
+  Pressure?: Record<string, { Percent: number } | undefined>;
   DeviceStats: List<DeviceStats>;
 }
 

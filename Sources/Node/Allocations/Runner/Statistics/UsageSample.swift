@@ -42,7 +42,27 @@ package struct UsageSample: Sendable {
     var usage = ResourceUsage()
     usage.cpuStats = cpu
     usage.memoryStats = memory
+
+    for cause in PressureStats.Cause.allCases {
+      var pressure = PressureStats()
+      pressure.time = statistics.nanosecondsWaited(for: cause)
+      // Throttling is added up over the cores, and a long stall may be counted only at its end.
+      pressure.percent = min(percent(pressure.time, before?.statistics.nanosecondsWaited(for: cause)), 100)
+      // cgroup v1 and most driver plugins count no pressure, and a zero would claim that there is none.
+      if pressure.time > 0 { usage.pressure[cause.rawValue] = pressure }
+    }
     return usage
+  }
+}
+
+extension CgroupStatistics {
+  fileprivate func nanosecondsWaited(for cause: PressureStats.Cause) -> UInt64 {
+    switch cause {
+    case .cpu: cpuPressureMicroseconds &* 1000
+    case .memory: memoryPressureMicroseconds &* 1000
+    case .disk: ioPressureMicroseconds &* 1000
+    case .throttled: throttledNanoseconds
+    }
   }
 }
 
@@ -51,9 +71,17 @@ struct UsageSum {
   private var cpu = CpuStats()
   private var memory = MemoryStats()
   private var devices: [JSONValue] = []
+  private var pressure: [String: PressureStats] = [:]
 
   mutating func add(_ usage: ResourceUsage) {
     devices += usage.deviceStats
+    // Tasks wait at the same time, so a sum would mean nothing.
+    pressure.merge(usage.pressure) { known, more in
+      var highest = PressureStats()
+      highest.percent = max(known.percent, more.percent)
+      highest.time = max(known.time, more.time)
+      return highest
+    }
     if let more = usage.cpuStats {
       cpu.userMode += more.userMode
       cpu.systemMode += more.systemMode
@@ -79,6 +107,7 @@ struct UsageSum {
     usage.cpuStats = cpu
     usage.memoryStats = memory
     usage.deviceStats = devices
+    usage.pressure = pressure
     return usage
   }
 }
