@@ -61,8 +61,22 @@ public struct ConsulIntention: Sendable {
   public let namespace: String
   /// The calling service, or `*`.
   public let source: String
-  /// False also for one that allows some HTTP requests only.
+  /// False also for one with a condition that the proxy cannot check: HTTP permissions, or a JWT.
   public let allows: Bool
+
+  /// Nil for one that applies to no caller that the proxy accepts, such as those of other clusters and partitions.
+  package init?(_ intention: JSONValue) {
+    func text(_ key: String) -> String { intention[key]?.stringValue ?? "" }
+    guard text("SourcePeer").isEmpty, ["", "default"].contains(text("SourcePartition")) else { return nil }
+
+    let conditions: [JSONValue?] = [intention["Permissions"], intention["JWT"]?["Providers"]]
+    namespace = text("SourceNS").isEmpty ? "default" : text("SourceNS")
+    source = text("SourceName")
+    allows = text("Action") == "allow" && conditions.allSatisfy { $0?.arrayValue?.isEmpty ?? true }
+
+    // Whether a sameness group includes this cluster is not known, so its intention can only deny.
+    if allows, !text("SourceSamenessGroup").isEmpty { return nil }
+  }
 }
 
 extension ConsulClient.MeshQuery where Value == ConsulRoots {
@@ -120,16 +134,7 @@ extension ConsulClient.MeshQuery where Value == [ConsulIntention] {
       guard let found = try response.decoded(JSONObject.self)[service] else {
         throw ConsulError("Consul's answer has no intentions for the service \"\(service)\"")
       }
-      return (found.arrayValue ?? []).compactMap { intention in
-        func text(_ key: String) -> String { intention[key]?.stringValue ?? "" }
-        // Callers of other clusters and partitions have identities that the proxy does not accept.
-        guard text("SourcePeer").isEmpty, text("SourceSamenessGroup").isEmpty,
-          ["", "default"].contains(text("SourcePartition"))
-        else { return nil }
-        return ConsulIntention(
-          namespace: text("SourceNS").isEmpty ? "default" : text("SourceNS"), source: text("SourceName"),
-          allows: text("Action") == "allow")
-      }
+      return (found.arrayValue ?? []).compactMap { ConsulIntention($0) }
     }
   }
 }

@@ -114,3 +114,17 @@ private func moment(_ seconds: Int64) -> Moment {
     #expect(counts == [0, 0, 1, 0, 1, 0])
   }
 }
+
+@Suite struct ConsulIntentionTests {
+  private func allows(_ members: String) throws -> Bool? {
+    ConsulIntention(try JSON.decode(JSONValue.self, from: Array(#"{"SourceName": "web", \#(members)}"#.utf8)))?.allows
+  }
+
+  @Test func aConditionThatTheProxyCannotCheckDenies() throws {
+    #expect(try allows(#""Action": "allow", "JWT": null, "Permissions": []"#) == true)
+    #expect(try allows(#""Action": "allow", "JWT": {"Providers": [{"Name": "login"}]}"#) == false)
+    #expect(try allows(#""Permissions": [{"Action": "allow"}]"#) == false)
+    #expect(try allows(#""Action": "deny", "SourceSamenessGroup": "all""#) == false)
+    #expect(try allows(#""Action": "allow", "SourceSamenessGroup": "all""#) == nil)
+  }
+}
