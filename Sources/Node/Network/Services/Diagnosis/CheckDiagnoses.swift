@@ -8,28 +8,33 @@ internal import Workload
 
 /// Looks where the tasks listen for as long as a check fails. Like a hook, it is used only on its context's actor.
 final class CheckDiagnoses {
+  /// The checks that fail, by id.
+  private var failing: [String: PlannedCheck] = [:]
   /// By the check's id.
-  private var loops: [String: (check: PlannedCheck, task: Task<Void, Never>)] = [:]
   private var faults: [String: ListenerFault] = [:]
+  /// One for all checks, since each look reads the kernel's tables of sockets whole.
+  private var loop: Task<Void, Never>?
+
+  /// A thread of its own, so that no number of failing checks holds up the start of a task.
+  private static let pool: BlockingPool = BlockingPool(named: "diagnosis", threads: 1)
 
   /// Most checks fail once while their program starts, so even the first look waits. Each new finding is an entry in the
   /// servers' log, so the pauses grow.
   private static let pauses: Backoff = .init(first: .seconds(1), limit: .seconds(10))
 
   /// Takes over which checks fail now.
-  func follow(_ failing: [PlannedCheck], in context: isolated any HookContext) {
-    for (id, loop) in loops where !failing.contains(loop.check) {
-      loop.task.cancel()
-      loops[id] = nil
-      faults[id] = nil
-    }
+  func follow(_ checks: [PlannedCheck], in context: isolated any HookContext) {
+    let before = failing
+    failing = Dictionary(checks.filter(\.dials).map { ($0.id, $0) }) { first, _ in first }
+    faults = faults.filter { failing[$0.key] == before[$0.key] }
 
-    for check in failing where check.dials && loops[check.id] == nil {
-      loops[check.id] = (check, Self.watch(check, for: HookReference(self, in: context)))
-    }
+    let hasNewCheck = failing.contains { before[$0.key] != $0.value }
+    guard hasNewCheck || failing.isEmpty else { return }
+    cancel()
+    loop = failing.isEmpty ? nil : Self.watch(for: HookReference(self, in: context))
   }
 
-  func cancel() { for loop in loops.values { loop.task.cancel() } }
+  func cancel() { loop?.cancel() }
 
   /// A failing check's output after the cause, if one is known. Reasons quote only the first line.
   func explain(_ output: String, of check: PlannedCheck) -> String {
@@ -42,27 +47,33 @@ final class CheckDiagnoses {
     return report
   }
 
-  private static func watch(_ check: PlannedCheck, for owner: HookReference<CheckDiagnoses>) -> Task<Void, Never> {
+  private static func watch(for owner: HookReference<CheckDiagnoses>) -> Task<Void, Never> {
     Task {
       var backoff: Backoff = pauses
       while await backoff.wait() {
-        guard let tasks = await owner({ $1.targets(of: check) }) else { return }
-        let fault: ListenerFault? = await BlockingPool.node.run { Self.fault(among: tasks) }
-        await owner { $0.record(fault, of: check, in: $1) }
+        guard let tasks = await owner({ $1.visibleProcesses }) else { return }
+        let listeners: [String: [Listener]] = await pool.run { tasks.compactMapValues(\.listeners) }
+        await owner { $0.record(listeners, of: Set(tasks.keys), in: $1) }
       }
     }
   }
 
-  /// Blocks.
-  private static func fault(among tasks: [(target: CheckTarget, processes: TaskProcesses)]) -> ListenerFault? {
-    let seen = tasks.compactMap { task in task.processes.listeners.map { (target: task.target, listeners: $0) } }
-    return seen.count == tasks.count ? ListenerFault.find(among: seen) : nil
-  }
+  /// - Parameter listeners: by task, without those of `tasks` whose sockets could not be read.
+  private func record(_ listeners: [String: [Listener]], of tasks: Set<String>, in context: isolated any HookContext) {
+    if Task.isCancelled { return }
+    let running = context.machine.order.filter(tasks.contains).compactMap { context.hookTask($0) }
 
-  private func record(_ fault: ListenerFault?, of check: PlannedCheck, in context: isolated any HookContext) {
-    guard !Task.isCancelled, fault != faults[check.id] else { return }
-    faults[check.id] = fault
-    context.checksChanged()
+    let before = faults
+    faults = failing.compactMapValues { check in
+      var seen: [(target: CheckTarget, listeners: [Listener])] = []
+      for task in running {
+        guard let target = context.target(of: check, in: task) else { continue }
+        guard let own = listeners[task.name] else { return nil }
+        seen.append((target, own))
+      }
+      return ListenerFault.find(among: seen)
+    }
+    if faults != before { context.checksChanged() }
   }
 }
 
@@ -76,12 +87,12 @@ extension PlannedCheck {
 }
 
 extension HookContext {
-  /// Where a check arrives for each running task. Empty if one's sockets cannot be seen, or the check asks another machine.
-  fileprivate func targets(of check: PlannedCheck) -> [(target: CheckTarget, processes: TaskProcesses)] {
-    var found: [(target: CheckTarget, processes: TaskProcesses)] = []
+  /// The processes of each running task. Empty if the sockets of any cannot be seen.
+  fileprivate var visibleProcesses: [String: TaskProcesses] {
+    var found: [String: TaskProcesses] = [:]
     for name in machine.order where machine.members[name]?.machine.isRunning == true {
-      guard let task = hookTask(name), let processes = processes(of: name), usesHostKernel(task) else { return [] }
-      if let target = target(of: check, in: task) { found.append((target, processes)) }
+      guard let task = hookTask(name), let processes = processes(of: name), usesHostKernel(task) else { return [:] }
+      found[name] = processes
     }
     return found
   }
@@ -91,7 +102,8 @@ extension HookContext {
     ["", "runc", "crun", "nvidia"].contains(config(of: task)["runtime"]?.stringValue ?? "")
   }
 
-  private func target(of check: PlannedCheck, in task: HookTask) -> CheckTarget? {
+  /// Where a check arrives for a task; nil if it asks another machine.
+  fileprivate func target(of check: PlannedCheck, in task: HookTask) -> CheckTarget? {
     guard let asked = IPAddress(check.address) else { return nil }
     let ports: [TaskEnvironmentInput.Port] = plan.ports(visibleTo: task.spec)
     let port: TaskEnvironmentInput.Port? = ports.first { $0.hostPort == check.port && IPAddress($0.hostIP) == asked }
