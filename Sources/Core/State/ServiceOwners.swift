@@ -3,11 +3,61 @@
 import Codec
 public import Model
 
-/// What a namespace says about the names of services.
-struct ListedNames: Equatable {
-  /// Its `service_names`, in lower case.
-  let globs: [Glob]
-  let isConfined: Bool
+/// What the namespaces say about the names of services.
+struct ListedNames: Sendable {
+  /// What one namespace says.
+  struct Listing: Equatable, Sendable {
+    /// Its `service_names`, in lower case.
+    let patterns: [String]
+    let isConfined: Bool
+  }
+
+  private struct Claim: Sendable {
+    let namespace: String
+    let glob: Glob
+  }
+
+  /// Of the namespaces that have `service_names` or are confined.
+  private(set) var byNamespace: [String: Listing] = [:]
+  /// By the bytes before a pattern's first `*`, so that a name is matched only against patterns that begin as it does.
+  private var claims: [[UInt8]: [Claim]] = [:]
+  /// How many claims have a key of each length.
+  private var keyLengths: [Int: Int] = [:]
+
+  var isEmpty: Bool { byNamespace.isEmpty }
+
+  /// - Parameter listing: nil for none.
+  mutating func set(_ listing: Listing?, of namespace: String) {
+    if listing == byNamespace[namespace] { return }
+
+    for key in (byNamespace[namespace]?.patterns ?? []).map(Self.key) {
+      claims[key]?.removeAll { $0.namespace == namespace }
+      if claims[key]?.isEmpty == true { claims[key] = nil }
+      keyLengths[key.count, default: 0] -= 1
+      if keyLengths[key.count] == 0 { keyLengths[key.count] = nil }
+    }
+
+    byNamespace[namespace] = listing
+    for pattern in listing?.patterns ?? [] {
+      let key = Self.key(of: pattern)
+      claims[key, default: []].append(Claim(namespace: namespace, glob: Glob(pattern)))
+      keyLengths[key.count, default: 0] += 1
+    }
+  }
+
+  /// The namespaces that list a name, in order.
+  func owners(of name: String) -> [String] {
+    let name = name.lowercased()
+    var owners: Set<String> = []
+    for length in keyLengths.keys where length <= name.utf8.count {
+      for claim in claims[Array(name.utf8.prefix(length))] ?? [] where claim.glob.matches(name) {
+        owners.insert(claim.namespace)
+      }
+    }
+    return owners.sorted()
+  }
+
+  private static func key(of pattern: String) -> [UInt8] { Array(pattern.utf8.prefix { $0 != UInt8(ascii: "*") }) }
 }
 
 extension StateReader {
@@ -15,9 +65,7 @@ extension StateReader {
   public var hasListedNames: Bool { !listedNames.isEmpty }
 
   /// The namespaces that have a name in their `service_names`.
-  public func namespaces(listing name: String) -> [String] {
-    listedNames.filter { $0.value.globs.contains { $0.matches(name.lowercased()) } }.keys.sorted()
-  }
+  public func namespaces(listing name: String) -> [String] { listedNames.owners(of: name) }
 
   /// Whether only other namespaces list a name. A confined one must list a name of the agents to use it.
   /// The name of a service's sidecar is closed with that of the service.
@@ -31,7 +79,7 @@ extension StateReader {
   private func isListedByOthers(_ name: String, than namespace: String) -> Bool {
     let owners: [String] = namespaces(listing: name)
     let isReserved: Bool =
-      listedNames[namespace]?.isConfined == true && AgentService(rawValue: name.lowercased()) != nil
+      listedNames.byNamespace[namespace]?.isConfined == true && AgentService(rawValue: name.lowercased()) != nil
     return (isReserved || !owners.isEmpty) && !owners.contains(namespace)
   }
 
@@ -74,14 +122,30 @@ extension State {
     }
   }
 
-  /// Has all services read again, because instances may have been hidden or shown.
-  mutating func noteListedNames(_ changes: inout Changes) {
-    for (name, var offers) in reader.catalog {
+  /// Has the services read again whose instances may have been hidden or shown since the listings were `old`.
+  mutating func noteListedNames(since old: [String: ListedNames.Listing], _ changes: inout Changes) {
+    let new = reader.listedNames.byNamespace
+    let changed =
+      old.filter { new[$0.key] != $0.value }.map(\.value) + new.filter { old[$0.key] != $0.value }.map(\.value)
+    let globs = changed.flatMap(\.patterns).map { Glob($0) }
+    let hasConfined = changed.contains(where: \.isConfined)
+    func isAffected(_ name: String) -> Bool {
+      let name = name.lowercased()
+      let suffix = MeshEndpoint.sidecarSuffix
+      if name.hasSuffix(suffix), isAffected(String(name.dropLast(suffix.count))) { return true }
+      return globs.contains { $0.matches(name) } || hasConfined && AgentService(rawValue: name) != nil
+    }
+
+    // A gateway is closed with any service whose calls it accepts.
+    let proxies = reader.meshEndpoints.filter { isAffected($0.key.text) }.flatMap { $0.value.map(\.key) }
+    let proxyNames = Set(
+      proxies.flatMap { reader.allocations[$0]?.value.catalogServices ?? [] }.map { $0.name.lowercased() })
+    for (name, var offers) in reader.catalog where isAffected(name.text) || proxyNames.contains(name.text) {
       offers.modifyIndex = reader.index
       reader.catalog.set(name, offers)
       changes.catalogNames.append(name.text)
     }
-    for (key, var offers) in reader.services {
+    for (key, var offers) in reader.services where isAffected(key.id) {
       offers.modifyIndex = reader.index
       reader.services.set(key, offers)
       changes.serviceKeys.append(key)

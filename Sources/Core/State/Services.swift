@@ -11,6 +11,8 @@ public typealias ServiceKey = JobKey
 public struct ServiceOffers: Sendable {
   /// The allocations, each with one instance or more.
   var allocations = StateReader.IdentifierSet()
+  /// How many registrations have each tag, so that a list of services reads no instance. Only for provider `nomad`.
+  var tags: OrderedTable<Name, Int> = OrderedTable()
   /// Log index of the last change of any instance, removals included.
   public internal(set) var modifyIndex: UInt64 = 0
 }
@@ -58,6 +60,8 @@ extension StoredAllocation {
     registration.address = service.address
     registration.port = service.port
     registration.meta = service.meta
+    registration.hasFault = service.hasFault
+    registration.hasLastingFault = service.hasLastingFault
     registration.createIndex = service.createIndex
     registration.modifyIndex = service.modifyIndex
     return registration
@@ -73,9 +77,14 @@ extension StateReader {
     return services.map { allocation.registration(of: $0, datacenter: datacenter) }
   }
 
-  /// The instances of a service, by allocation.
+  /// The instances of a service, by allocation; also those that `serving` leaves out.
   public func registrations(ofService key: ServiceKey) -> [ServiceRegistration] {
     offerers(ofService: key).flatMap { registrations(of: $0.key, named: key.id) }
+  }
+
+  /// Whether a service has an instance without a fault, so that those with a lasting one are left out.
+  public func hasPassingInstance(ofService key: ServiceKey) -> Bool {
+    offerers(ofService: key).contains { registrations(of: $0.key, named: key.id).contains { !$0.hasFault } }
   }
 
   /// The services of one namespace, by name.
@@ -101,7 +110,7 @@ extension StateReader {
   public func stub(ofService key: ServiceKey) -> ServiceRegistrationStub {
     var stub = ServiceRegistrationStub()
     stub.serviceName = key.id
-    stub.tags = Set(registrations(ofService: key).flatMap(\.tags)).sorted()
+    if !isClosed(key.id, to: key.namespace) { stub.tags = services[key]?.tags.map(\.key.text) ?? [] }
     return stub
   }
 
@@ -164,7 +173,24 @@ extension State {
         }
       }
     }
+    countTags(of: after, in: allocation.jobKey.namespace, 1)
+    countTags(of: before, in: allocation.jobKey.namespace, -1)
     changes.tables.insert(.services)
+  }
+
+  /// Adds registrations to their services' counts of tags, or takes them off. A service that has gone stays away.
+  mutating func countTags(of services: [OfferedService], in namespace: String, _ amount: Int) {
+    for service in services where !service.tags.isEmpty {
+      reader.services.modify(ServiceKey(namespace, service.name), initial: ServiceOffers()) { offers in
+        for tag in service.tags {
+          offers.tags.modify(Name(tag), initial: 0) { count in
+            count += amount
+            return count > 0
+          }
+        }
+        return !offers.allocations.isEmpty
+      }
+    }
   }
 
   /// Writes down that an allocation offers a service.

@@ -57,7 +57,7 @@ public struct State: Sendable {
   public mutating func apply(_ entry: LogEntry, index: UInt64, time: Timestamp) -> Result<Changes, StateError> {
     precondition(index > reader.index, "entry \(index) applied after \(reader.index)")
     let before = (index: reader.index, time: reader.time)
-    let listed: [String: ListedNames] = reader.listedNames
+    let listed = reader.listedNames.byNamespace
     reader.index = index
     reader.time = time
     var changes = Changes(index: index, entryKind: entry.kind)
@@ -80,7 +80,7 @@ public struct State: Sendable {
     storeDeploymentCounts(&changes)
     deriveJobStatus(&changes)
     deriveCSI(after: entry, &changes)
-    if listed != reader.listedNames { noteListedNames(&changes) }
+    if listed != reader.listedNames.byNamespace { noteListedNames(since: listed, &changes) }
     for table in changes.tables {
       let at = Int(table.rawValue)
       while reader.tableIndexes.count <= at { reader.tableIndexes.append(0) }

@@ -45,8 +45,8 @@ public struct StateReader: Sendable {
   public internal(set) var quotas: OrderedTable<Name, Shared<QuotaSpec>> = OrderedTable()
   /// By namespace.
   var quotaUse: OrderedTable<Name, QuotaUse> = OrderedTable()
-  /// Of the namespaces that have `service_names` or are confined.
-  var listedNames: [String: ListedNames] = [:]
+  /// The `service_names` of the namespaces.
+  var listedNames: ListedNames = ListedNames()
   /// The allocations that have `unlistedNames`, by service.
   var unlistedServices: OrderedTable<Name, IdentifierSet> = OrderedTable()
   /// By a name of the mesh in lower case, how many jobs of each namespace have it.

@@ -167,6 +167,20 @@ import Testing
     }
   }
 
+  @Test func anInstanceThatFailsIsLeftOutUntilItPasses() async throws {
+    try await Agent.withShared { scratch, agent in
+      try await agent.succeeds("job", "run", try scratch.write("web.nomad.hcl", Self.job(count: 2)))
+      let ill = try await agent.allocation(of: "web", being: "running")
+      try await agent.succeeds("alloc", "exec", ill.short, "/usr/bin/touch", "/local/ill")
+      try await until("the ill instance is left out") { try await registrations("web", agent).count == 1 }
+      #expect(try await !agent.succeeds("service", "info", "web").contains(ill.short))
+      #expect(try await agent.succeeds("service", "info", "-all", "web").contains(ill.short))
+
+      try await agent.succeeds("alloc", "exec", ill.short, "/bin/rm", "/local/ill")
+      try await until("it is listed again") { try await registrations("web", agent).count == 2 }
+    }
+  }
+
   @Test func templatesFollowTheServices() async throws {
     try await Agent.withShared { _, agent in
       try await agent.submit(

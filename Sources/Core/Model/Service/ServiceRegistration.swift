@@ -28,6 +28,10 @@ public struct ServiceRegistration: Record {
   public var modifyIndex: UInt64 = 0
   /// What the job says about it under `meta`.
   public var meta: [String: String] = [:]
+  /// See `OfferedService.hasFault`.
+  public var hasFault: Bool = false
+  /// See `OfferedService.hasLastingFault`.
+  public var hasLastingFault: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -47,10 +51,15 @@ public struct ServiceRegistration: Record {
     v.field(11, "CreateIndex", &createIndex)
     v.field(12, "ModifyIndex", &modifyIndex)
     v.field(13, "Meta", &meta, .omitEmpty)
+    v.field(230, "HasFault", &hasFault, .omitEmpty)
+    v.field(231, "HasLastingFault", &hasLastingFault, .omitEmpty)
   }
 }
 
 extension [ServiceRegistration] {
+  /// The instances that callers are sent to. If none passes, all stay: the cause is then likely to be a shared one, or the check.
+  public var serving: [ServiceRegistration] { contains { !$0.hasFault } ? filter { !$0.hasLastingFault } : self }
+
   /// A few instances, the same for the same key as long as they are there (rendezvous hashing): each draws a number from the
   /// key and its own id, and the highest win, so that one that comes or goes moves no other.
   public func chosen(_ count: Int, by key: String) -> [ServiceRegistration] {
@@ -87,6 +96,10 @@ public struct OfferedService: Record {
   public var modifyIndex: UInt64 = 0
   /// Present for provider `consul`: the service is in the catalog, and not among the registrations of provider `nomad`.
   @Indirect public var catalog: CatalogDetails?
+  /// Only for provider `nomad`: a check fails or its task is down, and no ordered restart explains that.
+  public var hasFault: Bool = false
+  /// It has had a fault for ten seconds, and has not passed since. Callers are sent to an instance without a fault, if there is one.
+  public var hasLastingFault: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -104,6 +117,8 @@ public struct OfferedService: Record {
     v.field(9, "CreateIndex", &createIndex)
     v.field(10, "ModifyIndex", &modifyIndex)
     v.field(85, "Catalog", &_catalog, .omitEmpty)
+    v.field(230, "HasFault", &hasFault, .omitEmpty)
+    v.field(231, "HasLastingFault", &hasLastingFault, .omitEmpty)
   }
 
   /// What stays the same when it changes.

@@ -35,6 +35,7 @@ enum AllocationTable: StateTable {
       // When its last change was is not written down: no earlier than this, and who waits for a change looks once more.
       state.offer(service.name, by: allocation, at: state.reader.index(of: .services))
     }
+    state.countTags(of: allocation.listedServices, in: allocation.jobKey.namespace, 1)
     let catalogServices: [OfferedService] = allocation.catalogServices
     state.indexMeshEndpoints(of: allocation.id, from: [], to: catalogServices)
     for service in catalogServices {

@@ -16,13 +16,13 @@ enum NamespaceTable: RecordTable {
   static func index(_ row: Row, in state: inout State) {
     state.meter(row.value)
     if row.value.serviceNames.isEmpty, !row.value.isConfined { return }
-    state.reader.listedNames[row.value.name] = ListedNames(
-      globs: row.value.serviceNames.map { Glob($0.lowercased()) }, isConfined: row.value.isConfined)
+    let patterns = row.value.serviceNames.map { $0.lowercased() }
+    state.reader.listedNames.set(.init(patterns: patterns, isConfined: row.value.isConfined), of: row.value.name)
   }
 
   static func unindex(_ row: Row, in state: inout State) {
     state.reader.quotaUse.remove(key(of: row))
-    state.reader.listedNames[row.value.name] = nil
+    state.reader.listedNames.set(nil, of: row.value.name)
   }
 
   static func withoutSecrets(_ row: Row) -> Row? { row }

@@ -19,7 +19,9 @@ let serviceRoutes: [Route] = [
       isEveryNamespace
       ? state.namespaces.map(\.key.text).filter(request.includes).map { ServiceKey($0, key.id) } : [key]
     guard let choice = try request.choice() else { return try request.registrationPage(keys, state, index: index) }
-    let found: [ServiceRegistration] = keys.flatMap(state.registrations(ofService:)).map(request.shown)
+    let listsAll: Bool = try request.flag("all")
+    let found: [ServiceRegistration] = keys.map(state.registrations(ofService:)).flatMap { listsAll ? $0 : $0.serving }
+      .map(request.shown)
     return try request.json(
       request.selected(found) { $0 }.chosen(choice.count, by: choice.key), headers: request.indexHeaders(index))
   }.measured("service_registration.get_service", "service_registration.read").filtered(),
@@ -87,14 +89,16 @@ extension APIRequest {
     let first: String? = place?.cut(atFirst: ",")?.before
     let allocation: Identifier? = place.map { Identifier(token: $0.cut(atFirst: ",")?.after ?? $0) }
     let (isReversed, filter): (Bool, ListFilter) = (try flag("reverse"), try ListFilter(query["filter"]))
+    let listsAll: Bool = try flag("all")
     var (found, room): ([[ServiceRegistration]], Int) = ([], try pageSize ?? .max)
     for key in isReversed ? keys.reversed() : keys where room >= 0 {
       if let first, isReversed ? Name(first) < Name(key.namespace) : Name(key.namespace) < Name(first) { continue }
       let start: Identifier? = first == nil || first == key.namespace ? allocation : nil
+      let omitsFaulty: Bool = !listsAll && state.hasPassingInstance(ofService: key)
       try state.offerers(ofService: key).visit(from: start, descending: isReversed) { id, _ throws(APIError) in
         var own: [ServiceRegistration] = []
         for each in state.registrations(of: id, named: key.id).map(shown) where try filter.selects(each) {
-          own.append(each)
+          if !(omitsFaulty && each.hasLastingFault) { own.append(each) }
         }
         found.append(own)
         if id != start { room -= own.count }

@@ -328,6 +328,13 @@ package struct AllocationMachine: Sendable {
       }
   }
 
+  /// Of a task, or for the empty name of the main tasks: whether one is being stopped for a restart that was asked for, and how
+  /// often they have failed under this agent.
+  package func restarts(of task: String) -> (isOrdered: Bool, failures: Int) {
+    let machines = members.filter { task.isEmpty ? $0.value.stage == .main : $0.key == task }.map(\.value.machine)
+    return (machines.contains(where: \.restartAsked), machines.reduce(0) { $0 + $1.failures })
+  }
+
   // MARK: - What the servers are told
 
   /// The allocation's client status and its description.

@@ -1,3 +1,4 @@
+internal import Async
 package import Codec
 internal import Lifecycle
 package import Model
@@ -11,10 +12,19 @@ package final class ServicesHook: AllocationHook {
   package struct State: Record {
     package var checks: [CatalogCheck] = []
 
-    package init() {}
-    init(checks: [CatalogCheck]) { self.checks = checks }
+    /// The services with a lasting fault, by `faultKey`.
+    var faultyServices: [String] = []
 
-    package mutating func visit<V: FieldVisitor>(_ v: inout V) { v.field(1, "Checks", &checks) }
+    package init() {}
+    init(checks: [CatalogCheck], faultyServices: [String]) {
+      self.checks = checks
+      self.faultyServices = faultyServices
+    }
+
+    package mutating func visit<V: FieldVisitor>(_ v: inout V) {
+      v.field(1, "Checks", &checks)
+      v.field(230, "FaultyServices", &faultyServices, .omitEmpty)
+    }
   }
 
   /// All that the job declares.
@@ -26,6 +36,10 @@ package final class ServicesHook: AllocationHook {
   private var offered: [PlannedService] = []
   /// The loop of each running check, by its id.
   private var checking: [String: Task<Void, Never>] = [:]
+  /// Of the services of provider `nomad` whose tasks have begun, by `faultKey`.
+  private var faults: [String: ServiceFault] = [:]
+  /// Wakes the hook when the next fault has lasted.
+  private var faultTimer: (deadline: Timestamp, task: Task<Void, Never>)?
 
   private let diagnoses: CheckDiagnoses = .init()
 
@@ -37,8 +51,11 @@ package final class ServicesHook: AllocationHook {
   package var checksPass: Bool { checks.isPassing }
 
   package var state: State {
-    get { State(checks: checks.bequest) }
-    set { checks.inherited = newValue.checks }
+    get { State(checks: checks.bequest, faultyServices: faults.filter(\.value.isLasting).keys.sorted()) }
+    set {
+      checks.inherited = newValue.checks
+      for key in newValue.faultyServices { faults[key] = ServiceFault(isLasting: true) }
+    }
   }
 
   /// Whether a real Consul registers the service and runs its checks, so that this hook only plans it.
@@ -106,6 +123,7 @@ package final class ServicesHook: AllocationHook {
       }
     }
     diagnoseFailingChecks(in: context)
+    noteFaults(in: context)
   }
 
   package func apply(to results: inout AllocationResults) { results.checks = checks.results }
@@ -114,6 +132,10 @@ package final class ServicesHook: AllocationHook {
     update.services = offered.map { service in
       var reported = service.offered
       reported.catalog?.checks = service.checks.map(checks.catalogCheck)
+      if let fault = faults[service.faultKey], !service.source.isConsul {
+        reported.hasFault = fault.exists
+        reported.hasLastingFault = fault.isLasting
+      }
       return reported
     }
     update.condition.checks += own.flatMap { service in
@@ -124,7 +146,48 @@ package final class ServicesHook: AllocationHook {
   package func detach() {
     for check in checking.values { check.cancel() }
     diagnoses.cancel()
+    faultTimer?.task.cancel()
   }
+
+  private func noteFaults(in context: isolated any HookContext) {
+    let machine = context.machine
+    let startLimit = context.plan.group.update?.healthyDeadline ?? .minutes(5)
+    let now = Moment.now.steady
+    var current: [String: ServiceFault] = [:]
+    for service in own where !service.source.isConsul && machine.offers(service.follows) {
+      let restarts = machine.restarts(of: service.follows)
+      let condition = restarts.isOrdered ? .restarting : condition(of: service, machine)
+      var fault = faults[service.faultKey] ?? ServiceFault()
+      fault.note(condition, failures: restarts.failures, startLimit: startLimit, now: now)
+      current[service.faultKey] = fault
+    }
+    faults = current
+
+    let deadline = faults.values.compactMap(\.deadline).min()
+    if deadline == faultTimer?.deadline { return }
+    faultTimer?.task.cancel()
+    faultTimer = deadline.map { ($0, Self.wake(HookReference(self, in: context), after: $0 - now)) }
+  }
+
+  private static func wake(_ hook: HookReference<ServicesHook>, after delay: Nanoseconds) -> Task<Void, Never> {
+    Task {
+      guard await sleep(for: .nanoseconds(delay.count)) else { return }
+      await hook { hook, context in
+        if Task.isCancelled { return }
+        hook.faultTimer = nil
+        hook.noteFaults(in: context)
+        context.hookStateChanged()
+      }
+    }
+  }
+
+  private func condition(of service: PlannedService, _ machine: AllocationMachine) -> ServiceFault.Condition {
+    let statuses = service.checks.map { checks.finding(of: $0)?.status ?? .pending }
+    if !machine.serves(service.follows) || statuses.contains(.critical) { return .faulty }
+    return statuses.contains(.pending) ? .unproven : .passing
+  }
+
+  private var lastingFaultCount: Int { faults.values.count(where: \.isLasting) }
 
   private func diagnoseFailingChecks(in context: isolated any HookContext) {
     diagnoses.follow(own.flatMap(\.checks).filter { checks.finding(of: $0)?.status == .critical }, in: context)
@@ -133,15 +196,22 @@ package final class ServicesHook: AllocationHook {
   private func record(_ outcome: CheckBoard.Outcome, of check: PlannedCheck, in context: isolated any HookContext) {
     let before: CatalogCheck = checks.catalogCheck(check)
     let finding: CheckFinding? = checks.finding(of: check)
+    let lastingFaults: Int = lastingFaultCount
     let restarts: Bool = checks.record(outcome, of: check, now: .now)
     if check.isInherited, checks.catalogCheck(check) != before { context.hookStateChanged() }
     context.reportChecks()
     if checks.finding(of: check) != finding {
       diagnoseFailingChecks(in: context)
-      context.checksChanged()
+      noteFaults(in: context)
+      if lastingFaultCount == lastingFaults { context.checksChanged() } else { context.hookStateChanged() }
     }
     if restarts { context.restart(for: check, output: diagnoses.explain(outcome.explanation, of: check)) }
   }
+}
+
+extension PlannedService {
+  /// Tells it from the allocation's other services, also under the next agent.
+  fileprivate var faultKey: String { "\(offered.name)/\(offered.task)/\(offered.portLabel)" }
 }
 
 /// Plans a task's services again when its set-up has provided all variables and addresses.

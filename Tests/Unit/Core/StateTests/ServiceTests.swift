@@ -68,6 +68,46 @@ import Testing
     #expect(cluster.state.reader.index(ofService: Self.web) == cluster.index)
   }
 
+  @Test func aLastingFaultHidesAnInstanceWhileAnotherPasses() throws {
+    var cluster = try Self.cluster()
+    var (sick, other) = (Self.service(1), Self.service(2))
+    sick.hasFault = true
+    sick.hasLastingFault = true
+    _ = try offer([sick], by: 100, in: &cluster)
+    for (hasFault, ports) in [(false, [2]), (true, [1, 2])] {
+      other.hasFault = hasFault
+      _ = try offer([other], by: 101, in: &cluster)
+      let reader = cluster.state.reader
+      #expect(reader.registrations(ofService: Self.web).serving.map(\.port).sorted() == ports)
+      #expect(reader.hasPassingInstance(ofService: Self.web) == !hasFault)
+      #expect(reader.index(ofService: Self.web) == cluster.index)
+    }
+  }
+
+  @Test func aServiceHasTheTagsOfItsPresentInstances() throws {
+    var cluster = try Self.cluster()
+    let steps: [(allocation: UInt64, tags: [String]?, listed: [String])] = [
+      (100, ["b", "a"], ["a", "b"]), (101, ["b", "c"], ["a", "b", "c"]), (100, ["d"], ["b", "c", "d"]),
+      (101, nil, ["d"]), (100, nil, []),
+    ]
+    for step in steps {
+      _ = try offer(step.tags.map { [Self.service(1, tags: $0)] } ?? [], by: step.allocation, in: &cluster)
+      #expect(cluster.state.reader.stub(ofService: Self.web).tags == step.listed)
+      #expect(try roundTrip(cluster.state, pieces: 500).reader.stub(ofService: Self.web).tags == step.listed)
+    }
+    #expect(cluster.state.reader.services.isEmpty)
+  }
+
+  @Test func aNameBelongsToTheNamespacesWhosePatternsMatchIt() {
+    var names = ListedNames()
+    names.set(.init(patterns: ["shop-*", "shop-*-db", "db"], isConfined: false), of: "shop")
+    names.set(.init(patterns: ["*-db"], isConfined: false), of: "data")
+    #expect(names.owners(of: "Shop-eu-DB") == ["data", "shop"] && names.owners(of: "db") == ["shop"])
+    #expect(names.owners(of: "dbs") == [] && names.owners(of: "shop") == [])
+    names.set(nil, of: "shop")
+    #expect(names.owners(of: "shop-eu-db") == ["data"] && names.owners(of: "db") == [])
+  }
+
   @Test func aRoutedInstanceIsListedOnlyWhileItsChecksPass() throws {
     var cluster = try Self.cluster()
     _ = try offer([Self.service(1)], by: 100, in: &cluster, check: .critical)

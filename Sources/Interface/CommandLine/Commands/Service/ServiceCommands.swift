@@ -34,10 +34,14 @@ let serviceList = Command(
 
 let serviceInfo = Command(
   path: ["service", "info"], arguments: "<service>", summary: "Show the registrations of a service",
-  flags: readFlags + pageFlags + [filterFlag, verboseFlag], completes: .services
+  flags: readFlags + pageFlags + [
+    filterFlag, verboseFlag, .bool("all", "Also show instances that are left out because they fail."),
+  ], completes: .services
 ) { invocation in
   let name = try invocation.onlyArgument()
-  let (bytes, nextPage) = try invocation.client.page("/v1/service/\(name.pathEncoded)", try invocation.page)
+  var query = try invocation.page
+  if invocation.has("all") { query["all"] = "true" }
+  let (bytes, nextPage) = try invocation.client.page("/v1/service/\(name.pathEncoded)", query)
   let registrations = try JSON.decode([ServiceRegistration].self, from: bytes)
   if try invocation.printedRaw(bytes) { return 0 }
   let terminal = invocation.terminal

@@ -13,6 +13,16 @@ package enum ServerQuery: Hashable, Sendable {
   /// The variables whose paths begin so; the namespace may be `*`.
   case variables(prefix: String, namespace: String)
 
+  /// Tells it from every other question. A namespace's name has no slash.
+  var key: String {
+    switch self {
+    case .service(let name, let namespace): "service/\(namespace)/\(name)"
+    case .services(let namespace): "services/\(namespace)"
+    case .variable(let path, let namespace): "variable/\(namespace)/\(path)"
+    case .variables(let prefix, let namespace): "variables/\(namespace)/\(prefix)"
+    }
+  }
+
   /// Nil if the dependency is not a question to the servers, or if its arguments are not valid.
   /// - Parameters:
   ///   - namespace: the job's, used where an argument names none.
@@ -57,15 +67,21 @@ package enum ServerQuery: Hashable, Sendable {
   }
 }
 
-/// The last argument of `nomadService`: `[tag.]name[@region]`.
+/// The last argument of `nomadService`: `[tag.]name[@region][|any]`.
 struct ServiceSelector {
   let tag: String?
   let name: String
   let region: String?
+  /// Whether instances that fail are listed too.
+  let listsAll: Bool
 
   /// A tag may have dots in it; a name can't.
   init?(_ dependency: TemplateDependency) {
-    guard let text = dependency.arguments.last?.description else { return nil }
+    guard var text = dependency.arguments.last?.description else { return nil }
+    let anySuffix = "|any"
+    listsAll = text.hasSuffix(anySuffix)
+    if listsAll { text.removeLast(anySuffix.count) }
+
     let parts = text.split(atASCII: "@", maxSplits: 1, omittingEmptySubsequences: false)
     let dot = parts[0].lastIndex(of: ".")
     tag = dot.map { String(parts[0][..<$0]) }

@@ -12,7 +12,9 @@ extension NodeServicesResponse {
         })
     }
     var registrations = registrations
-    if let tag = ServiceSelector(dependency)?.tag { registrations.removeAll { !$0.tags.contains(tag) } }
+    let selector = ServiceSelector(dependency)
+    if let tag = selector?.tag { registrations.removeAll { !$0.tags.contains(tag) } }
+    if selector?.listsAll != true { registrations = registrations.serving }
     if dependency.arguments.count == 3, let count = Int(dependency.arguments[0].description) {
       registrations = registrations.chosen(count, by: dependency.arguments[1].description)
     }

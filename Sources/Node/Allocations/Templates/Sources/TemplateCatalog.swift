@@ -152,7 +152,11 @@ struct ServerTemplateSource: TemplateSource {
     /// Nil for services, which all tasks share.
     let reader: VariableReader?
 
-    var key: String { "servers/\(query)" + (reader.map { "/\($0)" } ?? "") }
+    var key: String {
+      // Each name has its length before it, so that no job can spell the key of another reader.
+      let names: [String] = reader.map { [$0.namespace, $0.jobID, $0.group, $0.task] } ?? []
+      return "servers/" + names.map { "\($0.utf8.count):\($0)" }.joined() + "/" + query.key
+    }
     var system: String { "the servers" }
     var retry: KeyPath<TemplateSettings, TemplateSettings.Retry> { \.nomadRetry }
     var awaited: String { "until that variable exists" }
@@ -182,7 +186,7 @@ struct ServerTemplateSource: TemplateSource {
   func query(for dependency: TemplateDependency) throws(ClientError) -> (any TemplateQuery)? {
     let usage: String
     switch dependency.function {
-    case "nomadService": usage = "[<count> \"<key>\"] \"[tag.]name[@\(region)]\""
+    case "nomadService": usage = "[<count> \"<key>\"] \"[tag.]name[@\(region)][|any]\""
     case "nomadServices": usage = "[\"@\(region)\"]"
     case "nomadVar", "nomadVarExists", "nomadVarList", "nomadVarListSafe": usage = "\"path[@namespace[.\(region)]]\""
     default: return nil

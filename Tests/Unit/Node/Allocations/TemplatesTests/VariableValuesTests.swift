@@ -84,6 +84,23 @@ import Testing
     #expect(result.output.description == "a a;a/b a/b;" && result.missing.isEmpty)
   }
 
+  @Test func anInstanceWithALastingFaultIsListedOnlyOnRequestOrIfNonePasses() {
+    var response = NodeServicesResponse()
+    response.registrations = [ServiceRegistration(), ServiceRegistration()]
+    response.registrations[0].tags = ["primary"]
+    response.registrations[0].hasFault = true
+    response.registrations[0].hasLastingFault = true
+    func count(_ selector: ByteString) -> Int? {
+      guard case .list(let found) = response.value(of: TemplateDependency("nomadService", [selector])) else {
+        return nil
+      }
+      return found.count
+    }
+    #expect(count("db") == 1 && count("db|any") == 2 && count("primary.db") == 1)
+    response.registrations[1].hasFault = true
+    #expect(count("db") == 2)
+  }
+
   @Test func questionsAreSharedAndNameTheirNamespace() {
     func query(_ function: ByteString, _ arguments: ByteString...) -> ServerQuery? {
       ServerQuery(TemplateDependency(function, arguments), namespace: "own", region: "eu")
@@ -98,7 +115,9 @@ import Testing
     #expect(query("nomadVarList", "/a/") == .variables(prefix: "a/", namespace: "own"))
     #expect(query("nomadService", "a.b.web@eu") == .service("web", namespace: "own"))
     #expect(query("nomadServices", "@eu") == query("nomadServices") && query("nomadServices", "@us") == nil)
-    for name: ByteString in ["", "web@us", ".web", "tag.", "web|any"] { #expect(query("nomadService", name) == nil) }
+    for name: ByteString in ["", "web@us", ".web", "tag.", "web|passing"] {
+      #expect(query("nomadService", name) == nil)
+    }
     for place: ByteString in ["a@", "a@team.region"] { #expect(query("nomadVarList", place) == nil) }
     #expect(query("nomadVarList", "a@*") == .variables(prefix: "a", namespace: "*") && query("nomadVar", "a@*") == nil)
   }
