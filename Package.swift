@@ -238,8 +238,8 @@ let modules: [Target] = [
     "Node/Allocations/Runner",
     [
       "Async", "ClientConfig", "Codec", "Cron", "Devices", "DriverManagement", "Drivers", "Isolation", "Lifecycle",
-      "Linux", "Log", "LogForwarding", "Model", "ServerConnection", "Storage", "Supervisor", "Telemetry", "Transfer",
-      "Transport", "Workload",
+      "Linux", "Log", "LogForwarding", "Model", "Net", "ServerConnection", "Storage", "Supervisor", "Telemetry",
+      "Transfer", "Transport", "Workload",
     ]),
 
   module("Node/Network/Netlink", ["CNetlink", "Linux", "Net"]),

@@ -306,7 +306,9 @@ struct NetworkPolicyTests {
     try await Scratch.with { scratch in
       let host = try await NetworkHost(scratch)
       let agent = try await start(
-        host, client: "bridge_network_isolate_namespaces = true\nbridge_network_blocked_cidrs = [\"10.213.0.53/32\"]")
+        host,
+        client: "bridge_network_allow_routing = true\nbridge_network_isolate_namespaces = true\n"
+          + "bridge_network_blocked_cidrs = [\"10.213.0.53/32\"]")
       let hidden = try await agent.address(of: offer("web", at: 9002, in: "other", agent, host)) + ":9999"
       _ = try await host.answer("http://\(hidden)/")
       try await host.output("ip route add 172.26.64.0/20 via \(Self.node)", on: .remote)

@@ -339,6 +339,7 @@ struct ClientSection: Record {
     v.field(58, "BindWildcardDefaultHostNetwork", &networks.mapsEveryAddress)
     v.field(181, "BindWildcardContainerPorts", &networks.mapsContainerPortsLikeGroups)
     v.field(182, "PreferredAddressFamily", &networks.preferredFamily)
+    v.field(230, "BridgeNetworkAllowRouting", &networks.allowsRouting)
     v.field(30, "CgroupParent", &cgroupParent)
     v.field(65, "IntroToken", &introductionToken)
     v.field(31, "Artifact", &artifact)

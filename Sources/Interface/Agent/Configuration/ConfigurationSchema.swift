@@ -244,6 +244,7 @@ let clientSchema = BlockSchema([
   string("bridge_network_subnet", "BridgeNetworkSubnet"),
   string("bridge_network_subnet_ipv6", "BridgeNetworkSubnetIPv6"),
   bool("bridge_network_hairpin_mode", "BridgeNetworkHairpinMode"),
+  bool("bridge_network_allow_routing", "BridgeNetworkAllowRouting"),
   bool("bridge_network_isolate_namespaces", "BridgeNetworkIsolateNamespaces"),
   strings("bridge_network_blocked_cidrs", "BridgeNetworkBlockedCIDRs"),
   bool("bind_wildcard_default_host_network", "BindWildcardDefaultHostNetwork"),

@@ -8,8 +8,10 @@ internal import Lifecycle
 internal import Linux
 public import Log
 public import Model
+internal import Net
 internal import Runner
 internal import ServerConnection
+internal import Services
 public import Storage
 internal import Supervisor
 public import Transport
@@ -39,6 +41,8 @@ public actor Client {
   private var metadata: NodeMetadataStore?
   var registeredNode = Node()
   private var bootEpoch: UInt32?
+  /// As `followAddresses` last saw them.
+  private var hostAddresses: Set<IPAddress>?
   var runners: [Identifier: AllocationRunner] = [:]
   let runnerAdded: Signal = Signal()
   var features: NodeFeatures?
@@ -156,6 +160,7 @@ public actor Client {
       chore(after: runners.isEmpty ? Self.diskInterval : .zero) {
         await $0.refreshDisk()
         await $0.checkVolumes()
+        await $0.followAddresses()
         return Self.diskInterval
       },
       chore(after: Self.fingerprintInterval) {
@@ -211,6 +216,17 @@ public actor Client {
     found.allocatedBytesInUse = await offeredBytesInUse()
     coreMHz = found.processor.frequencyMHz
     return found
+  }
+
+  /// Registers again when the host's addresses have changed, and ends the allocations that are published at an old one.
+  private func followAddresses() async {
+    // Without the list nothing is known to have changed.
+    guard let present = await BlockingPool.node.run({ try? Set(EgressGate.nodeAddresses()) }) else { return }
+
+    // First, so that no replacement is placed at the old address.
+    if let hostAddresses, present != hostAddresses { await refreshNode() }
+    hostAddresses = present
+    for runner in runners.values { await runner.failIfAddressChanged(on: registeredNode, present: present) }
   }
 
   /// Registers again when the disk has much more or much less room than the servers think.

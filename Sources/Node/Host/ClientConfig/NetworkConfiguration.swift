@@ -18,10 +18,13 @@ public struct NetworkConfiguration: Sendable, Equatable {
   public var hairpin: Bool?
   /// `bridge_network_isolate_namespaces`.
   public var isolatesNamespaces: Bool = false
+  /// `bridge_network_allow_routing`.
+  public var allowsRouting: Bool = false
   /// `bridge_network_blocked_cidrs`.
   public var blockedNetworks: [String] = []
   /// `bind_wildcard_default_host_network`: without a `host_network` block, mapped ports answer on every address.
-  public var mapsEveryAddress: Bool = true
+  /// Nil when it is not set: they then do unless `network_interface` is set.
+  public var mapsEveryAddress: Bool?
   /// `bind_wildcard_container_ports`: the `ports` of a container with a network of its own are mapped like a group's.
   public var mapsContainerPortsLikeGroups: Bool = false
   /// `preferred_address_family`: `ipv4`, `ipv6`, or empty for `ipv4`.
@@ -56,6 +59,7 @@ public struct NetworkConfiguration: Sendable, Equatable {
     bridge.subnetIPv6 = subnetIPv6
     bridge.hairpin = hairpin ?? true
     bridge.isolatesTenants = isolatesNamespaces
+    bridge.allowsRouting = allowsRouting
     bridge.blockedNetworks = blockedNetworks
     bridge.agentListeners = agentListeners
     return bridge

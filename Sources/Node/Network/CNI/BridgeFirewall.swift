@@ -56,6 +56,7 @@ final class BridgeFirewall: Sendable {
       var set: RuleSet = rules.rules(forwarding, bridge: endpoint.bridge)
       let blocking = rules.blocking(bridge: endpoint.bridge, subnet: forwarding.target.subnet)
       set.sharedRules += blocking.map { $0.entries + $0.rules } ?? []
+      set.sharedRules += closings(of: [endpoint.bridge]).flatMap { $0.entries + $0.rules }
       set.sharedRules += markings(of: record, forwarding.target.family)
       sets[forwarding.target.family] = set
     }
@@ -152,6 +153,7 @@ final class BridgeFirewall: Sendable {
     for forwarding in rules.portForwarding(request, endpoint) {
       var set = rules.rules(forwarding, bridge: endpoint.bridge)
       set.groups += rules.blocking(bridge: endpoint.bridge, subnet: forwarding.target.subnet).map { [$0] } ?? []
+      set.groups += closings(of: [endpoint.bridge])
       try Iptables(forwarding.target.family, programs: programs).synchronize(set) { _ in false }
       try forwarding.routeLoopback()
     }
@@ -162,6 +164,10 @@ final class BridgeFirewall: Sendable {
     var iptables: Iptables = .init(family, programs: programs)
     iptables.inBackground = { [cleanup] in cleanup.start($0) }
     return iptables
+  }
+
+  private func closings(of bridges: Set<String>) -> [RuleGroup] {
+    settings.allowsRouting ? [] : bridges.sorted().map(BridgeRules.closing)
   }
 
   private func markings(of record: AttachmentRecord, _ family: IPAddress.Family) -> [Rule] {
@@ -180,6 +186,8 @@ final class BridgeFirewall: Sendable {
       record.endpoint.map { endpoint in rules.portForwarding(record.request, endpoint).map { ($0, endpoint.bridge) } }
         ?? []
     }
+    let openBridges: [String] = settings.allowsRouting ? [settings.name] + wanted.map(\.bridge) : []
+    let obsoleteClosings: Set<String> = Set(Set(openBridges).map { BridgeRules.closing(bridge: $0).chain.name })
     var changed = false
     for family in IPAddress.Family.allCases {
       var set = RuleSet()
@@ -191,17 +199,18 @@ final class BridgeFirewall: Sendable {
         set.groups += rules.blocking(bridge: bridge, subnet: forwarding.target.subnet).map { [$0] } ?? []
         forwardingOnly.merge(rules.forwarding(bridge: bridge))
       }
+      set.groups += closings(of: Set(wanted.filter { $0.forwarding.target.family == family }.map(\.bridge)))
       set.merge(RuleSet(sharedRules: attached.flatMap { markings(of: $0, family) }))
       let iptables = Iptables(family, programs: programs)
       // Many kernels lack the IPv6 tables, so they are left alone unless they are needed.
       if set.isEmpty, !iptables.isAvailable || (family == .ipv6 && settings.subnetIPv6.isEmpty) { continue }
       // An attachment that is being made has a record but no rules in `set` yet, and it may rely on the blocking chain.
       let isBusy = !unfinished.isEmpty && extra == nil
-      if try iptables.synchronize(
-        set, removing: { rules.owns($0) && !unfinished.contains($0) && !(isBusy && names.owns($0, .blocking)) })
-      {
-        changed = true
+      func isObsolete(_ chain: String) -> Bool {
+        if obsoleteClosings.contains(chain) { return true }
+        return rules.owns(chain) && !unfinished.contains(chain) && !(isBusy && names.owns(chain, .blocking))
       }
+      if try iptables.synchronize(set, removing: isObsolete) { changed = true }
       if !set.isEmpty, Iptables.legacyDropsForwarding(family, programs: programs),
         try Iptables(family, programs: programs, legacy: true).synchronize(forwardingOnly, removing: { _ in false })
       {

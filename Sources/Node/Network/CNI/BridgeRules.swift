@@ -51,7 +51,7 @@ struct BridgeRules {
     return set
   }
 
-  /// Everything that one attachment needs in one family, apart from `blocking`.
+  /// Everything that one attachment needs in one family, apart from `blocking` and `closing`.
   func rules(_ forwarding: PortForwarding, bridge: String) -> RuleSet {
     var set = self.forwarding(bridge: bridge)
     set.sharedRules.append(
@@ -59,6 +59,16 @@ struct BridgeRules {
     )
     set.merge(forwarding.rules)
     return set
+  }
+
+  /// Drops what is routed to the bridge, except replies and connections to mapped ports.
+  ///
+  /// It is in the mangle table, so that no ACCEPT of another firewall comes before it. Like the shared rules, it outlasts the attachments.
+  static func closing(bridge: String) -> RuleGroup {
+    let chain = Chain(.mangle, "CNI-IN-" + bridge)
+    return RuleGroup(
+      chain: chain, rules: [["-m", "conntrack", "!", "--ctstate", "RELATED,ESTABLISHED,DNAT", "-j", "DROP"]],
+      entries: [Chain(.mangle, "FORWARD").inserting(["!", "-i", bridge, "-o", bridge, "-j", chain.name])])
   }
 
   /// Marks, before DNAT, what other machines address to the subnet itself. The ports of isolated attachments drop it.

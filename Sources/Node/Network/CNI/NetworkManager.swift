@@ -42,6 +42,36 @@ public final class NetworkManager: Sendable {
     }
   }
 
+  /// Limits the ports that a running attachment has on every address to the addresses that `request` names.
+  /// Open connections stay, and the next `reconcile` rewrites the built-in bridge's rules.
+  public func narrowPorts(to request: AttachmentRequest) throws(CNIError) {
+    try withCNIError {
+      try locks.withLock(request.id) {
+        guard var record = try store.record(request.id), record.isComplete,
+          record.endpoint != nil || record.list?.plugins.contains(where: { $0.type == "portmap" }) == true,
+          (record.request.ports + record.askedPorts).contains(where: { $0.specificAddress == nil }),
+          !request.ports.isEmpty, request.ports.allSatisfy({ $0.specificAddress != nil })
+        else { return }
+
+        // An address that was left to a program of the host stays with it.
+        let old = record
+        let held = Set(old.request.ports)
+        record.request.ports = request.ports.filter { port in
+          var onEveryAddress = port
+          onEveryAddress.hostAddress = nil
+          return held.contains(port) || held.contains(onEveryAddress)
+        }
+        record.askedPorts = record.request.ports == request.ports ? [] : request.ports
+        if let list = record.list {
+          try withGarbageCollectionExcluded(list) {
+            try runner.remapPorts(from: old, to: record, namespacePath: namespacePath(record.id))
+          }
+        }
+        try store.save(record)
+      }
+    }
+  }
+
   /// Removes an attachment if it exists. What fails is tried again by `reconcile`.
   public func detach(id: String) throws(CNIError) {
     try withCNIError {

@@ -69,6 +69,14 @@ struct PluginRunner: Sendable {
     if let failure { throw failure }
   }
 
+  /// Has `portmap` write its rules anew. Other plugins cannot be trusted to take a DEL under running tasks.
+  func remapPorts(from old: AttachmentRecord, to new: AttachmentRecord, namespacePath: String) throws(CNIError) {
+    for (index, plugin) in (old.list?.plugins ?? []).enumerated() where plugin.type == "portmap" {
+      _ = try call(.delete, plugin: index, old, namespacePath)
+      _ = try call(.add, plugin: index, new, namespacePath)
+    }
+  }
+
   /// Calls CHECK on every plugin, and has those that only write rules write them again if it fails.
   ///
   /// A failure that is in `known`, by plugin, is passed over, and one that remains is added to it. Some releases of the

@@ -15,6 +15,8 @@ public struct BridgeSettings: Sendable {
   public var hairpin: Bool = true
   /// Whether attachments of different tenants are cut off from each other, except for mapped ports.
   public var isolatesTenants: Bool = false
+  /// Whether other machines, and the host's other networks, may connect to the attachments' own addresses.
+  public var allowsRouting: Bool = false
   /// CIDRs that attachments cannot open connections to.
   public var blockedNetworks: [String] = []
   /// The agent's own listeners, which no mapped port covers.

@@ -71,7 +71,13 @@ package final class ClientNetworks: Sendable {
   }
 
   /// A network that an earlier agent set up; nil when there is none.
-  func restore(_ id: String) async -> OwnNetwork? {
+  /// - Parameter request: what this agent would ask for, whose settings may publish ports on fewer addresses.
+  func restore(_ id: String, as request: AttachmentRequest?) async -> OwnNetwork? {
+    do throws(CNIError) {
+      if let request { try await pool.run { [manager] () throws(CNIError) in try manager.narrowPorts(to: request) } }
+    } catch {
+      log.warn("failed to limit ports to their addresses: restart the allocation", ["id": id, "error": "\(error)"])
+    }
     guard let attachment = await pool.run({ [manager] in manager.attachment(id: id) }) else {
       return nil
     }

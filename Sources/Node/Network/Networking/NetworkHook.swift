@@ -39,7 +39,8 @@ package final class NetworkHook: AllocationHook {
     // `prerun` reports a bad name before any task starts.
     try? interpolateBlock(in: context)
     guard context.plan.group.networks.first?.hasOwnNamespace == true else { return }
-    network = await networks.restore(context.id.description)
+    network = await networks.restore(
+      context.id.description, as: try? context.planner(configuration).request(for: block))
   }
 
   package func postrun(in context: isolated any HookContext) async throws(HookFailure) {

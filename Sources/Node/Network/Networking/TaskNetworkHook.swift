@@ -42,8 +42,10 @@ package final class TaskNetworkHook: TaskHook {
   package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {
     guard let asked = try? context.networkRequest(of: task) else { return }
     owner = NetworkOwner(asked.mode, group: context.plan.group.networks.first)
-    guard case .task = owner else { return }
-    own = await networks.restore(AttachmentPlanner.id(ofTask: task.name, in: context.id))
+    guard case .task(let mode) = owner else { return }
+    // `prerun` reports a bad request before the next start.
+    let request = try? context.planner(configuration).request(for: task.spec, mode: mode, asked)
+    own = await networks.restore(AttachmentPlanner.id(ofTask: task.name, in: context.id), as: request)
     own?.portMap = asked.portMap
     own?.isAdvertised = asked.isNamed
     context.updateHooks()

@@ -59,6 +59,57 @@ import Testing
     #expect(try Files.readText(host.folder + "/calls") == "iptables-restore\niptables-restore\n")
   }
 
+  @Test(arguments: TestHost.Flavour.allCases) func aNeighbourWithARouteReachesOnlyMappedPorts(flavour: TestHost.Flavour)
+    throws
+  {
+    let host = try TestHost(flavour)
+    host.settings.bridge.subnetIPv6 = "fd00:a110:c8::/80"
+    try host.shell(
+      "ip route add 172.26.64.0/20 via \(TestHost.address); ip route add fd00:a110:c8::/80 via \(TestHost.addressIPv6)",
+      in: host.remote)
+    let web = try host.agent().attach("web", ports: [9000])
+    let server = try Server(in: web.namespace)
+    func expectClosed() throws {
+      for (inside, outside) in [(web.address, TestHost.address), (web.addressIPv6, TestHost.addressIPv6)] {
+        #expect(try server.isUnreachable(from: host.remote, at: inside, 80))
+        #expect(try server.answers(host.remote, at: outside, 9000))
+        #expect(try server.answers(host.namespace, at: inside, 80))
+      }
+    }
+    try expectClosed()
+
+    host.settings.bridge.allowsRouting = true
+    #expect(try host.agent().reconcile(live: ["web"]).restored.count == 1)
+    for inside in [web.address, web.addressIPv6] { #expect(try server.answers(host.remote, at: inside, 80)) }
+
+    // An attachment that runs without the rule gets it from the next agent.
+    host.settings.bridge.allowsRouting = false
+    #expect(try host.agent().reconcile(live: ["web"]).restored.count == 1)
+    try expectClosed()
+  }
+
+  @Test(arguments: [NetworkMode.bridge, .cni("test")])
+  func theNextAgentLimitsARunningAttachmentsPorts(mode: NetworkMode) throws {
+    let host = try TestHost()
+    try host.write(host.conflist(), to: "config/test.conflist")
+    try host.shell("ip address add 10.213.0.9/24 dev eth0")
+    let server = try Server(in: host.agent().attach("web", mode, ports: [9000]).namespace)
+    #expect(try server.answers(host.remote, at: "10.213.0.9", 9000))
+
+    var request = AttachmentRequest(id: "web", mode: mode)
+    request.ports = [TestHost.address, "127.0.0.1"].flatMap { address in
+      [PortMapping.Transport.tcp, .udp].map {
+        PortMapping(hostPort: 9000, containerPort: 80, transport: $0, hostAddress: IPAddress(address))
+      }
+    }
+    let next = host.agent()
+    try host.namespace.run { try next.manager.narrowPorts(to: request) }
+    #expect(try next.reconcile(live: ["web"]).problems == [])
+    #expect(try server.isUnreachable(from: host.remote, at: "10.213.0.9", 9000))
+    #expect(try server.answers(host.remote, at: TestHost.address, 9000))
+    #expect(try server.answers(host.namespace, at: "127.0.0.1", 9000))
+  }
+
   @Test func aHostAddressLimitsAMapping() throws {
     let host = try TestHost()
     try host.shell("ip address add 10.213.0.9/24 dev eth0")

@@ -58,6 +58,39 @@ import Testing
     #expect(tcpPorts(loopback) == ["10.1.1.1:20001>80", "10.1.1.1:20002>20002"])
   }
 
+  @Test func aNamedInterfaceKeepsPortsOffTheOthers() throws {
+    var named = try planner { $0.networkInterface = "private" }.configuration
+    #expect(
+      tcpPorts(try groupRequest(planner { $0 = named })).prefix(2) == ["10.1.1.1:20001>80", "127.0.0.1:20001>80"])
+    named.networks.mapsEveryAddress = true
+    #expect(tcpPorts(try groupRequest(planner { $0 = named })) == ["*:20001>80", "*:20002>20002"])
+  }
+
+  @Test func anAddressHasChangedOnlyWhenItsHostNetworkHasAnother() throws {
+    var service = Service()
+    service.portLabel = "http"
+    let plan = try planner(services: [service]).plan
+    func changed(offered: [String], present: [String]) -> String? {
+      var network = NodeNetworkResource()
+      network.addresses = offered.map { text in
+        var address = NodeNetworkAddress()
+        address.alias = "default"
+        address.address = text
+        return address
+      }
+      var node = Node()
+      node.nodeResources = NodeResources()
+      node.nodeResources?.nodeNetworks = [network]
+      return plan.changedAddress(on: node, nodeAddress: "10.1.1.1", present: Set(present.compactMap { IPAddress($0) }))?
+        .description
+    }
+
+    #expect(changed(offered: ["10.1.1.2"], present: ["10.1.1.2"]) == "10.1.1.1")
+    #expect(changed(offered: ["10.1.1.2"], present: ["10.1.1.1", "10.1.1.2"]) == nil)
+    #expect(changed(offered: [], present: []) == nil, "it may be late")
+    #expect(changed(offered: ["fd00::2"], present: ["fd00::2"]) == nil, "IPv4 may come after IPv6")
+  }
+
   @Test func aJobNameThatCNIArgumentsCannotCarryIsLeftOut() throws {
     #expect(try groupRequest(planner()).arguments["NOMAD_JOB_ID"] == "job")
     #expect(try groupRequest(planner(jobID: "a;IP=10.0.0.1")).arguments["NOMAD_JOB_ID"] == nil)
