@@ -13,6 +13,10 @@ public struct TaskPreparationRequest: Sendable {
   public var directories: TaskDirectories
   /// What tags are to stand for, by the full name of the image.
   public var digests: [String: String] = [:]
+  /// What tags have stood for in this job version on this node. Only these images may serve while their registry is down.
+  public var earlierDigests: [String: String] = [:]
+  /// Grows with each version of a service or system job; 0 for batch work, whose many launches share their pulls.
+  public var generation: UInt64 = 0
   /// Whether a digest that the registry has dropped is an error. Otherwise the tag is pulled.
   public var insistsOnDigest: Bool = false
   /// Where a pull may connect; nil for anywhere.

@@ -77,6 +77,7 @@ public final class ImageStore: Sendable {
   ) async throws(ImageError) -> Image {
     var pinned: PullRequest = request
     pinned.reference = try ImageReference(parsing: "\(request.reference)@\(digest)")
+    pinned.fallbackDigest = nil
     if pinned.policy == .refresh { pinned.policy = .ifMissing }
     let image: Image = try await pull(pinned, holder: holder, progress: progress)
     _ = try await ifPresent { [reference = pinned.reference] catalog in

@@ -95,8 +95,7 @@ struct ImageRefresh: Sendable {
         }
         job.taskGroups[index].pinnedImages = before.pinnedImages.filter { image, _ in
           !isReplaced
-            || cached.contains { task in (task.driver == "podman" || !image.hasSuffix(":latest")) && task.mayName(image)
-            }
+            || cached.contains { task in !image.hasSuffix(":latest") && task.mayName(image) }
         }
       }
     }

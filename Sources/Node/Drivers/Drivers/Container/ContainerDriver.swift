@@ -75,7 +75,6 @@ public struct ContainerDriver: SupervisedDriver {
     -> PullRequest
   {
     var request: PullRequest = PullRequest(reference)
-    if name == "podman" { request.policy = .ifMissing }
     if config.forcesPull { request.policy = .always }
     request.credentials = config.credentials
     request.ignoresAuthFailure = config.ignoresAuthFailure
@@ -91,7 +90,9 @@ public struct ContainerDriver: SupervisedDriver {
     let (name, holder): (String, String) = (
       request.reference.description, Self.holder(task.allocationID, task.taskName)
     )
-    if let digest = task.digests[name] {
+    // Podman does not follow `latest` from one start to the next. Only a new job version asks the registry.
+    let kept: String? = self.name == "podman" && request.policy == .refresh ? task.earlierDigests[name] : nil
+    if let digest = task.digests[name] ?? kept {
       do throws(ImageError) {
         _ = try await images.pull(request, at: digest, holder: holder) { progress($0.description) }
         return TaggedImage(name: name, digest: digest)
@@ -100,6 +101,9 @@ public struct ContainerDriver: SupervisedDriver {
         progress("The registry does not have \(name)@\(digest) any more: using the tag")
       }
     }
+    var request: PullRequest = request
+    request.fallbackDigest = task.earlierDigests[name]
+    request.generation = task.generation
     let image: Image = try await images.pull(request, holder: holder) { progress($0.description) }
     guard request.reference.digest == nil else { return nil }
     return await images.digest(of: image, taggedAs: request.reference).map { TaggedImage(name: name, digest: $0) }

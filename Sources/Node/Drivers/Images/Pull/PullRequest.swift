@@ -8,7 +8,7 @@ public struct PullRequest: Sendable {
   public enum Policy: Hashable, Sendable {
     /// Never.
     case ifMissing
-    /// Always, but the cached image is used while the registry is down or limits requests.
+    /// Always, unless an operator has loaded the image. While the registry is down or limits requests, `fallbackDigest` serves.
     case refresh
     /// Always, and the pull fails without an answer.
     case always
@@ -18,6 +18,11 @@ public struct PullRequest: Sendable {
   public var reference: ImageReference
   /// When the registry is asked.
   public var policy: Policy
+  /// What the tag has stood for in the caller's job version. Without it, a refresh waits for the registry or fails: any other
+  /// cached image may be older than the version.
+  public var fallbackDigest: String?
+  /// Only callers with the same number share a pull, because one that is under way may have read the tag before a push.
+  public var generation: UInt64 = 0
   /// The task's own; nil for those of the node.
   public var credentials: RegistryCredentials?
   /// Whether to go on without credentials when they cannot be read or are refused.

@@ -42,6 +42,7 @@ struct RegistryPull: Sendable {
   private let client: HTTPClient
   /// Returns the digest that the name stands for instead.
   private let onlyLooksUp: Bool
+  private var hasFallback: Bool = false
 
   init(_ request: PullRequest, _ assembly: ImageAssembly, onlyLooksUp: Bool = false) {
     self.onlyLooksUp = onlyLooksUp
@@ -57,13 +58,17 @@ struct RegistryPull: Sendable {
 
   func run() async throws -> String {
     let cached = try await blocking { try CachedName(request, assembly.catalog, assembly.settings) }
-    let fallback = cached?.isAllowed == true && request.policy != .always ? cached?.id : nil
     // Another pull may have ended since the caller looked.
-    if let fallback, request.policy == .ifMissing { return fallback }
+    if let cached, cached.isAllowed, request.policy == .ifMissing { return cached.id }
+
+    let fallback: String? = try await fallbackImage()
     var failures: [ImageError] = []
     for endpoint in try assembly.settings.registries.endpoints(for: request.reference) {
       do {
-        return try await pull(from: endpoint, cached, retries: fallback == nil && !endpoint.isMirror && !onlyLooksUp)
+        var pull = self
+        pull.hasFallback = fallback != nil
+        return try await pull.pull(
+          from: endpoint, cached, retries: fallback == nil && !endpoint.isMirror && !onlyLooksUp)
       } catch {
         let failure = ImageError(error)
         if [.cancelled, .noSpace].contains(failure.kind) { throw failure }
@@ -77,6 +82,16 @@ struct RegistryPull: Sendable {
       return fallback
     }
     throw ImageError(kind, failures.reversed().map(\.message).joined(separator: "; "))
+  }
+
+  /// The id of the cached image that may serve while the registry does not answer.
+  private func fallbackImage() async throws -> String? {
+    guard request.policy == .refresh, let digest = request.fallbackDigest else { return nil }
+
+    var earlier: PullRequest = request
+    earlier.reference = try ImageReference(parsing: "\(request.reference)@\(digest)")
+    let cached = try await blocking { [earlier] in try CachedName(earlier, assembly.catalog, assembly.settings) }
+    return cached?.isAllowed == true ? cached?.id : nil
   }
 
   private func pull(from endpoint: RegistryEndpoint, _ cached: CachedName?, retries: Bool) async throws -> String {
@@ -132,7 +147,6 @@ struct RegistryPull: Sendable {
   private func fetch(
     from blobs: RegistryBlobs, _ cached: CachedName?, retries: Bool
   ) async throws -> (id: String, digest: String) {
-    let hasFallback: Bool = cached?.isAllowed == true && request.policy != .always
     let lookUp: @Sendable () async throws -> Lookup = { try await self.lookUp(in: blobs, cached, retries: retries) }
     guard let found = try await hasFallback ? withTimeout(Self.refreshTimeout, lookUp) : lookUp() else {
       throw Task.isCancelled

@@ -12,8 +12,12 @@ final class SharedPulls: Sendable {
     let credentials: RegistryCredentials?
     let ignoresAuthFailure: Bool
     let verifiesTLS: Bool
+    let fallbackDigest: String?
+    let generation: UInt64
 
     init(_ request: PullRequest) {
+      fallbackDigest = request.fallbackDigest
+      generation = request.policy == .ifMissing ? 0 : request.generation
       (reference, policy, credentials) = (request.reference, request.policy, request.credentials)
       (ignoresAuthFailure, verifiesTLS) = (request.ignoresAuthFailure, request.verifiesTLS)
     }

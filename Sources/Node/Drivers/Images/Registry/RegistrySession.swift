@@ -11,9 +11,9 @@ actor RegistrySession {
   private let tracker: ProgressTracker
   /// Those that may still work; one once the server has answered.
   private var schemes: [String]
-  private var authorization: String?
+  private var authorization: Authorization?
   /// Anonymous tokens of the registries that this one redirects to.
-  private var foreignTokens: [RegistryTransport.Origin: String] = [:]
+  private var foreignTokens: [RegistryTransport.Origin: Authorization] = [:]
   private var hasAnswered: Bool = false
   /// The pauses in an outage: `retryDelays`, and more if the caller has no alternative.
   nonisolated let outageDelays: [Duration]
@@ -23,6 +23,16 @@ actor RegistrySession {
   private static let rateLimitedAttempts: Int = 10
   private static let mostChallengers: Int = 4
   private static let longestWaitSeconds: Int64 = 600
+  /// How long a token lasts whose service does not say, by the distribution project's token specification.
+  private static let usualTokenSeconds: Int = 60
+  private static let longestTokenSeconds: Int = 86_400
+
+  private struct Authorization: Sendable {
+    /// The value of the header.
+    let header: String
+    /// How and when a token is replaced; nil for credentials that do not expire.
+    var renewal: (request: HTTPClientRequest, due: ContinuousClock.Instant)?
+  }
 
   init(
     _ endpoint: RegistryEndpoint, _ transport: RegistryTransport, credentials: RegistryCredentials?,
@@ -72,6 +82,8 @@ actor RegistrySession {
   private func attempt(
     _ path: String, _ method: HTTPMethod, _ headers: HTTPHeaders
   ) async throws -> HTTPClientResponse {
+    try await renewTokens()
+
     var challengers: Set<RegistryTransport.Origin> = []
     while true {
       let (answer, isOwn): (RegistryTransport.Answer, Bool) = try await send(
@@ -104,8 +116,16 @@ actor RegistrySession {
     }
   }
 
+  /// Replaces tokens before they expire. Registries answer an expired one with a 400, or with a challenge that leads nowhere.
+  private func renewTokens() async throws {
+    if let renewal = authorization?.renewal, renewal.due <= .now { authorization = try await token(renewal.request) }
+
+    // A foreign token may not be needed again. If it is, its server asks for it.
+    foreignTokens = foreignTokens.filter { $0.value.renewal.map { $0.due > .now } ?? true }
+  }
+
   /// Some registries hide private images from anonymous callers, and tell only at `/v2/` how to log in.
-  private func authorizationAtRoot() async throws -> String? {
+  private func authorizationAtRoot() async throws -> Authorization? {
     let (answer, isOwn): (RegistryTransport.Answer, Bool) = try await send("", .get, [:])
     guard isOwn, answer.response.status == .unauthorized else { return nil }
     return try await authorization(for: answer, as: credentials, isAtRoot: true)
@@ -123,7 +143,7 @@ actor RegistrySession {
       let own: RegistryTransport.Origin = try RegistryTransport.Origin(of: request.url)
       do {
         let result = try await transport.send(request) { [authorization, foreignTokens] in
-          $0.inherits(from: own) ? authorization : foreignTokens[$0]
+          $0.inherits(from: own) ? authorization?.header : foreignTokens[$0]?.header
         }
         // This is also how a TLS server answers plain HTTP.
         if result.response.status == .badRequest, scheme == "http", scheme != candidates.last {
@@ -150,17 +170,22 @@ actor RegistrySession {
   /// The `Authorization` header that a challenge asks for; nil if there is none to give.
   private func authorization(
     for answer: RegistryTransport.Answer, as credentials: RegistryCredentials?, isAtRoot: Bool = false
-  ) async throws -> String? {
+  ) async throws -> Authorization? {
     let challenges = answer.response.headers.all("WWW-Authenticate").flatMap(Challenge.all)
     guard var bearer = challenges.first(where: { $0.scheme == "bearer" }) else {
-      return challenges.contains { $0.scheme == "basic" } ? credentials?.basicAuthorization : nil
+      guard challenges.contains(where: { $0.scheme == "basic" }) else { return nil }
+      return (credentials?.basicAuthorization).map { Authorization(header: $0) }
     }
-    if let token = credentials?.registryToken, !token.isEmpty { return "Bearer \(token)" }
+    if let token = credentials?.registryToken, !token.isEmpty { return Authorization(header: "Bearer \(token)") }
     // A scope that is named there is not this repository's.
     if isAtRoot { bearer.parameters["scope"] = nil }
     // A registry behind a reverse proxy may name only the path of its token service.
     bearer.parameters["realm"] = bearer.parameters["realm"].map(HTTPClientRequest(url: answer.url).resolved)
-    let request: HTTPClientRequest = try tokenRequest(bearer, for: repository(in: answer.url), as: credentials)
+    return try await token(try tokenRequest(bearer, for: repository(in: answer.url), as: credentials))
+  }
+
+  private func token(_ request: HTTPClientRequest) async throws -> Authorization {
+    let askedAt: ContinuousClock.Instant = .now
     let response: HTTPClientResponse = try await transport.send(request).response
     try await check(response, from: "the token service of \(endpoint.host)")
     let json = try? JSON.decode(JSONValue.self, from: try await response.bytes(upTo: 1 << 20))
@@ -168,7 +193,11 @@ actor RegistrySession {
       let token = ["token", "access_token"].compactMap({ json?[anyCase: $0]?.stringValue }).first(where: { !$0.isEmpty }
       )
     else { throw ImageError(.temporary, "the token service of \(endpoint.host) returned no token") }
-    return "Bearer \(token)"
+
+    let stated: Int = json?["expires_in"]?.intValue.map { Int(clamping: $0) } ?? 0
+    let lifetime: Duration = .seconds(stated > 0 ? min(stated, Self.longestTokenSeconds) : Self.usualTokenSeconds)
+    // The last quarter is left for requests that are on their way.
+    return Authorization(header: "Bearer \(token)", renewal: (request, askedAt + lifetime * 3 / 4))
   }
 
   /// A redirect may lead to a repository of another name: `/v2/NAME/manifests/TAG`.

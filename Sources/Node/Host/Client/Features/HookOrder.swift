@@ -60,7 +60,7 @@ extension NodeFeatures {
         NativeServiceSocketHook(mesh),
         TemplateHook(templates, providers: [vault, consulToken, catalogTemplates], rollout: rollout),
         RootHook(),
-        DriverHook(servers: servers),
+        DriverHook(servers: servers, versions: versionImages),
         BorrowedDeviceHook(devices),
         TaskNetworkHook(networks, configuration),
         TaskEgressHook(egress),

@@ -33,6 +33,7 @@ package actor NodeFeatures {
   let csi: CSIManager
   let vaults: VaultClusters
   let templates: NodeTemplates
+  let versionImages: VersionImages = .init()
   let diskSync: DiskSync
   let probe: ServiceProbe = ServiceProbe()
   let consul: NodeConsul

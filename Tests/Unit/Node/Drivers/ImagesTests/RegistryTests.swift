@@ -253,6 +253,38 @@ import Testing
     #expect(setup.registry.requests.first { $0.target.path == "/token" }?.query["scope"] == "repository:app:pull")
   }
 
+  @Test func aTokenIsReplacedBeforeItExpires() async throws {
+    let setup = try Setup()
+    setup.registry.intercept { [unowned registry = setup.registry] request, _ in
+      let issued = registry.requests.count { $0.target.path == "/token" }
+      if request.target.path == "/token" { return .text(#"{"token":"t\#(issued)","expires_in":1}"#) }
+      guard let token = request.headers["Authorization"] else {
+        let challenge = #"Bearer realm="http://\#(registry.address)/token""#
+        return .text("", status: .unauthorized, headers: ["WWW-Authenticate": challenge])
+      }
+
+      // The manifest takes as long as the first token lasts.
+      guard request.target.path.contains("/manifests/") else {
+        return token == "Bearer t1" ? .text("", status: .badRequest) : nil
+      }
+      try? await Task.sleep(for: .seconds(1))
+      return nil
+    }
+    #expect(try await setup.pull(layers: layer).layers.count == 1)
+  }
+
+  @Test func aNewVersionWaitsOutARateLimit() async throws {
+    let setup = try Setup()
+    let request = try setup.registry.add("app", tag: "latest", layers: [layer])
+    try await setup.pull(request)
+    try setup.registry.add("app", tag: "latest", layers: [layer, tar()])
+    let asked = setup.registry.requests.count
+    setup.registry.intercept { [unowned registry = setup.registry] _, _ in
+      registry.requests.count == asked + 1 ? .text("", status: .tooManyRequests, headers: ["Retry-After": "0"]) : nil
+    }
+    #expect(try await setup.pull(request).layers.count == 2)
+  }
+
   @Test func softFailureGoesOnWithoutCredentials() async throws {
     var setup = try Setup()
     var request = try setup.registry.add("app", layers: [])
@@ -300,8 +332,9 @@ import Testing
 
   @Test func aSilentRegistryDelaysACachedLatestOnlyBriefly() async throws {
     let setup = try Setup()
-    let request = try setup.registry.add("app", tag: "latest", layers: [layer])
+    var request = try setup.registry.add("app", tag: "latest", layers: [layer])
     let first = try await setup.pull(request)
+    request.fallbackDigest = await setup.store.digest(of: first, taggedAs: request.reference)
     let isOver = Locked(false)
     defer { isOver.withLock { $0 = true } }
     setup.registry.intercept { _, _ in
@@ -317,6 +350,7 @@ import Testing
     let setup = try Setup()
     var request = try setup.registry.add("app", tag: "latest", layers: [layer])
     let first = try await setup.pull(request)
+    let firstDigest = await setup.store.digest(of: first, taggedAs: request.reference)
     try setup.registry.add("app", tag: "latest", layers: [layer, tar()])
     request.policy = .ifMissing
     let asked = setup.registry.requests.count
@@ -325,7 +359,10 @@ import Testing
     let second = try await setup.pull(request)
     #expect(second.layers.count == 2 && setup.registry.downloads(of: layer).count == 1)
     setup.registry.intercept { _, _ in .text("", status: .tooManyRequests, headers: ["Retry-After": "7200"]) }
-    #expect(try await setup.pull(request) == second)
+    await expectFailure(.temporary) { try await setup.pull(request) }
+    // The image that the job version has run serves, not the newest under the tag.
+    request.fallbackDigest = firstDigest
+    #expect(try await setup.pull(request).id == first.id)
     request.policy = .always
     await expectFailure(.temporary) { try await setup.pull(request) }
     setup.registry.intercept(nil)

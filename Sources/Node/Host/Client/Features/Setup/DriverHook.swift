@@ -16,18 +16,26 @@ final class DriverHook: TaskHook {
   /// The options with which a standby has got its image. Its first start does not ask the registry again.
   private var prepared: [JSONValue?]?
   private let servers: ServerLink
+  private let versions: VersionImages
   private let updates: Signal = Signal()
 
   /// How long a start waits to learn which digest its deployment runs.
   private static let agreementTimeout: Duration = .seconds(15)
 
-  init(servers: ServerLink) { self.servers = servers }
+  init(servers: ServerLink, versions: VersionImages) {
+    self.servers = servers
+    self.versions = versions
+  }
 
   func apply(to update: inout AllocationClientUpdate) {
     if !state.name.isEmpty { update.condition.images[state.name] = state.digest }
   }
 
-  func update(in context: isolated any HookContext) { updates.notify() }
+  func update(in context: isolated any HookContext) {
+    // After an update in place, and under the next agent, the version runs this image too.
+    if !state.name.isEmpty, !context.machine.isStopping { versions.record(state, of: context.plan) }
+    updates.notify()
+  }
 
   func prepare(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) -> Readiness {
     guard task.driver.capabilities.preparesTasks else { return .ready }
@@ -102,6 +110,9 @@ final class DriverHook: TaskHook {
       allocationID: context.id, taskName: name, config: context.config(of: task),
       directories: context.directories(of: name))
     request.digests = context.plan.imageDigests
+    request.earlierDigests = versions.digests(of: context.plan)
+    if !state.name.isEmpty { request.earlierDigests[state.name] = state.digest }
+    if context.plan.job.isLongRunning { request.generation = context.plan.job.jobModifyIndex ?? 0 }
     request.dialGuard = context.dialGuard(for: .image)
     request.isStrict = context.plan.namespace.isStrict
     request.insistsOnDigest =
@@ -115,6 +126,7 @@ final class DriverHook: TaskHook {
       let image: TaggedImage? = try await task.driver.prepare(request) {
         continuation.yield(.driverMessage($0, at: Moment.now.wall))
       }
+      if let image { versions.record(image, of: context.plan) }
       state =
         image.flatMap { context.plan.job.isLongRunning && context.redacted($0.name, of: name) == $0.name ? $0 : nil }
         ?? TaggedImage()
