@@ -21,6 +21,13 @@ int serai_attach(int mount, int target) {
 int serai_attach_at(int mount, int target, const char *path) {
   return CALL(SYS_move_mount, mount, "", target, path, MOVE_MOUNT_F_EMPTY_PATH);
 }
+#ifndef MOVE_MOUNT_SET_GROUP
+#define MOVE_MOUNT_SET_GROUP 0x100
+#endif
+int serai_copy_propagation(int mount, int target) {
+  return CALL(SYS_move_mount, mount, "", target, "",
+              MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH | MOVE_MOUNT_SET_GROUP);
+}
 int serai_mount_setattr(int dirfd, const char *path, int recursive, uint64_t set, uint64_t clear,
                         uint64_t propagation) {
   struct mount_attr attributes = {.attr_set = set, .attr_clr = clear, .propagation = propagation};

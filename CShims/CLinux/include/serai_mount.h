@@ -9,6 +9,8 @@ int serai_clone_tree(int dirfd, const char *_Nonnull path, int recursive);
 int serai_attach(int mount, int target);
 /// The same onto `path` seen from `target`; a symbolic link in the last place is not followed.
 int serai_attach_at(int mount, int target, const char *_Nonnull path);
+/// move_mount(2) with MOVE_MOUNT_SET_GROUP: the private mount `target` gets the propagation of `mount`. Linux 5.15.
+int serai_copy_propagation(int mount, int target);
 /// mount_setattr(2) on dirfd/path. `propagation`: MS_PRIVATE, MS_SLAVE or 0. Linux 5.12.
 int serai_mount_setattr(int dirfd, const char *_Nonnull path, int recursive, uint64_t set, uint64_t clear,
                         uint64_t propagation);

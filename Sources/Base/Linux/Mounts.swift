@@ -94,6 +94,13 @@ public struct DetachedMount: ~Copyable, Sendable {
     try check(serai_attach(file.number, target.number), "move_mount", "fd \(target.number)")
   }
 
+  /// Makes a private mount of the same file system a peer, or a slave, of the mounts that this one is a peer or slave of.
+  /// - Throws: EINVAL if this mount is private, and before Linux 5.15.
+  public borrowing func copyPropagation(to other: borrowing DetachedMount) throws(SystemError) {
+    let target: Int32 = other.descriptor.number
+    try check(serai_copy_propagation(descriptor.number, target), "move_mount", "fd \(target)")
+  }
+
   /// move_mount(2) onto an object of the same kind (directory or file).
   public borrowing func attach(to target: borrowing FileDescriptor) throws(SystemError) {
     try check(serai_attach(descriptor.number, target.number), "move_mount", "fd \(target.number)")

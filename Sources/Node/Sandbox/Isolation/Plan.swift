@@ -40,6 +40,8 @@ public struct Plan: Sendable, Equatable {
   private(set) var terminalSize: TerminalSize?
   /// See `Sandbox.directoryAccount`.
   private(set) var directoryAccount: Account?
+  /// See `Sandbox.sharesMounts`.
+  public private(set) var sharesMounts: Bool = false
 
   /// Checks a sandbox and lists its steps.
   ///
@@ -103,6 +105,7 @@ public struct Plan: Sendable, Equatable {
     initTakesCommands = Self.initTakesCommands(in: sandbox)
     directoryAccount = sandbox.directoryAccount
     projectLock = sandbox.projectLock
+    sharesMounts = sandbox.sharesMounts && sandbox.root == nil && sandbox.mounts.allSatisfy(\.isPlainBind)
     isUnconfined = sandbox.seccomp == .unconfined
     // The filters that every child has, and the device rules that its cgroup was made with.
     let hasCommonFilter = sandbox.seccomp == .unconfined || sandbox.seccomp == .standard

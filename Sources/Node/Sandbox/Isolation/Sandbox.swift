@@ -75,6 +75,8 @@ public struct Sandbox: Sendable, Equatable {
   public var limits = CgroupLimits()
   /// Groups of the host's that the task is put in; nil: only its own.
   public var cgroupOverride: CgroupOverride?
+  /// Without a root: what the task mounts reaches the host, although it has a mount namespace. `mounts` stay its own.
+  public var sharesMounts: Bool = false
   /// Resource limits (setrlimit(2)); a value above the supervisor's hard limit is clamped, and a note says so.
   public var resourceLimits: [ResourceLimit] = [ResourceLimit(.core, 0)]
   /// umask(2).

@@ -125,6 +125,7 @@ public struct RawExecDriver: SupervisedDriver {
       sandbox.namespaces.insert(.mount)
       sandbox.mounts += task.volumes.map { $0.mount(hasTaskIDs: false) }
     }
+    sandbox.sharesMounts = sandbox.namespaces.contains(.mount)
     return sandbox
   }
 

@@ -51,6 +51,8 @@ public struct Child {
   var plan: Plan
   var resources: ChildResources
   let cgroups: any CgroupDriver
+  /// Whether mounts in its namespace reach the host. The plan's mounts must then go through `attachUnseen`.
+  var isPeerOfHost: Bool = false
   /// The task's root once `rootDirectory` is done.
   var root: OpenFile?
   /// The task directory as the host sees it.
@@ -175,7 +177,8 @@ public struct Child {
       try CurrentProcess.unshare(.cgroup)
     case .mountPropagation(let slave):
       try takePropagatedMounts()
-      try MountTree.separate(slave: slave)
+      isPeerOfHost = plan.sharesMounts && canStayPeerOfHost()
+      if !isPeerOfHost { try MountTree.separate(slave: slave) }
       if plan.hasOwnRoot && !plan.hasImage { hostMounts = try Self.hostMountPoints() }
     case .userNamespace(let range):
       if let prepared {

@@ -512,7 +512,7 @@ extension Child {
         }
       }
       try detached.set(attributes(of: mount), recursive: mount.recursive)
-      try detached.attach(to: target)
+      if isPeerOfHost { try attachUnseen(detached, to: target) } else { try detached.attach(to: target) }
     case .rootPath(let source): try bind(rootPath: source, as: mount)
     case .handedOver:
       guard let number = resources.mounts.first else {

@@ -108,6 +108,19 @@ import Testing
     #expect(plan.steps.allSatisfy { $0.name != .pivot })
   }
 
+  @Test func onlyATaskWithoutARootStaysAPeerOfTheHost() throws {
+    var onHost = Sandbox.unconfined(Command("/bin/true"))
+    onHost.namespaces = [.mount]
+    onHost.mounts = [.bind("/srv/resolv.conf", at: "/etc/resolv.conf")]
+    #expect(try !Plan(onHost).sharesMounts)
+    onHost.sharesMounts = true
+    #expect(try Plan(onHost).sharesMounts)
+
+    var isolated = sandbox
+    isolated.sharesMounts = true
+    #expect(try !Plan(isolated).sharesMounts)
+  }
+
   @Test func onlyTasksWithHostIDsShareMountsWithTheHost() throws {
     var sandbox = sandbox
     var mount = Mount.bind("/srv/data", at: "/data")
