@@ -33,6 +33,8 @@ package struct TaskResults {
   package var replacedSecrets: SecretsMount?
   /// The host stopped before the task's files had reached the disk: they may be empty or missing, and are to be made again.
   package var hasLostFiles: Bool = false
+  /// The boot of the host during which the task last ran; empty if that is not recorded.
+  package var lastBoot: String = ""
   /// The values of its `secret` blocks, which no event may show.
   package var secretValues: [String: String] = [:]
   /// The variables from its templates that may hold secrets, by name.

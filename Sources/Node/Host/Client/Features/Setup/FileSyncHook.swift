@@ -8,16 +8,22 @@ internal import Workload
 
 /// Knows whether a task's artifacts and templates, and what a prestart task has made, have reached the disk. A start waits for
 /// no sync: the files are synced in the background, and made again if the host stops before that.
+///
+/// A prestart task may also have made what no disk keeps, such as a mount or a route. So it runs again after every reboot, before
+/// the tasks that rely on it.
 final class FileSyncHook: EarlyTaskHook {
   struct State: Record {
     /// The boot during which files were written that are not synced yet; empty when all are.
     var unsyncedBoot: String = ""
     /// The volumes that a prestart task could write to.
     var volumes: [String] = []
+    /// The boot during which the task last ran; empty in a group without prestart tasks.
+    var lastBoot: String = ""
 
     mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "UnsyncedBoot", &unsyncedBoot)
       v.field(2, "Volumes", &volumes)
+      v.field(239, "LastBoot", &lastBoot)
     }
   }
 
@@ -31,7 +37,12 @@ final class FileSyncHook: EarlyTaskHook {
 
   init(_ disk: DiskSync) { self.disk = disk }
 
-  func apply(to results: inout TaskResults) { results.hasLostFiles = !["", Self.boot].contains(state.unsyncedBoot) }
+  func apply(to results: inout TaskResults) {
+    results.hasLostFiles = Self.isEarlier(state.unsyncedBoot)
+    results.lastBoot = state.lastBoot
+  }
+
+  private static func isEarlier(_ boot: String) -> Bool { !boot.isEmpty && boot != Self.boot }
 
   func tasksChanged(in context: isolated any HookContext) { taskChanges.notify() }
 
@@ -41,7 +52,8 @@ final class FileSyncHook: EarlyTaskHook {
     if state.unsyncedBoot.isEmpty, isPrestart || !task.spec.artifacts.isEmpty || !task.spec.templates.isEmpty {
       state.unsyncedBoot = Self.boot
     }
-    if context.machine.members[task.name]?.stage == .main, !context.machine.isStandby {
+    let stage: AllocationMachine.Stage? = context.machine.members[task.name]?.stage
+    if [.main, .poststart, .poststartSidecar].contains(stage), !context.machine.isStandby {
       try await waitForPrestartTasks(in: context)
     }
   }
@@ -49,9 +61,14 @@ final class FileSyncHook: EarlyTaskHook {
   /// The files are written, also those that were lost.
   func apply(to start: inout TaskStart, _ task: HookTask, in context: isolated any HookContext) throws(ClientError) {
     if !state.unsyncedBoot.isEmpty { state.unsyncedBoot = Self.boot }
+    if !context.prestartTasks.isEmpty { state.lastBoot = Self.boot }
   }
 
   func poststart(_ task: HookTask, isRecovered: Bool, in context: isolated any HookContext) {
+    if !context.prestartTasks.isEmpty, state.lastBoot.isEmpty {
+      state.lastBoot = Self.boot
+      context.hookStateChanged()
+    }
     if !context.prestartTasks.contains(task.name) { beginSync(in: context) }
   }
 
@@ -83,15 +100,19 @@ final class FileSyncHook: EarlyTaskHook {
 
   /// Runs the prestart tasks again whose work may be lost. They may also run because a user has restarted all tasks.
   private func waitForPrestartTasks(in context: isolated any HookContext) async throws(HookFailure) {
-    let reason: String = "The host stopped before the files of this task had reached the disk"
-    for name in context.prestartTasks where context.results(of: name).hasLostFiles {
+    for name in context.prestartTasks {
       guard let machine = context.machine.members[name]?.machine, machine.isDead else { continue }
-      guard machine.tracker.policy.attempts > 0 else {
+
+      // A prestart task that ended under an agent which recorded no boot ran before this task did.
+      let results: TaskResults = context.results(of: name)
+      let lastBoot: String = results.lastBoot.isEmpty ? state.lastBoot : results.lastBoot
+      guard results.hasLostFiles || Self.isEarlier(lastBoot) else { continue }
+
+      guard machine.tracker.policy.attempts > 0 || context.plan.job.isLongRunning else {
         throw .setup(
-          "the host stopped before the files of prestart task \"\(name)\" had reached the disk, and its restart "
-            + "block allows no other run")
+          "the host has restarted since prestart task \"\(name)\" ran, and its restart block allows no other run")
       }
-      context.handle(.restart(tasks: [name], all: true, reason: reason))
+      context.handle(.restart(tasks: [name], all: true, reason: "The host has restarted since this task ran"))
     }
     while true {
       let mark: Signal.Mark = taskChanges.mark
