@@ -14,6 +14,9 @@ public enum LogFormat {
   /// The first format with the cluster's id, its CA and revocations.
   public static let clusterTrust: UInt8 = 7
 
+  /// The first format with editions of jobs, and with nodes that reopen after their own drain.
+  public static let safeDefaults: UInt8 = 7
+
   /// What every member reads. One that reads less is sent nothing until it is upgraded.
   static let oldest: UInt8 = SeraiVersion.oldestPeer.logFormat
 }

@@ -48,6 +48,11 @@ import Testing
         node["SchedulingEligibility"] == "ineligible" && node["LastDrain"]?["Status"] == "complete",
         "\(JSON.text(node))")
       try await server.stop("work")
+
+      try await client.start()
+      try await until("the node takes work again") {
+        try await server.get("/v1/nodes").arrayValue?.first?["SchedulingEligibility"] == "eligible"
+      }
     }
   }
 

@@ -147,6 +147,8 @@ public struct NodeDrainRequest: Record {
   public var secretID: Identifier = .none
   /// How to drain; absent to be told only whether it is done.
   public var drainSpec: DrainSpec?
+  /// The agent has started again: the node is to take work, if only its own drain has closed it.
+  public var hasReturned: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -163,6 +165,7 @@ public struct NodeDrainRequest: Record {
     v.field(1, "NodeID", &nodeID)
     v.field(2, "SecretID", &secretID)
     v.field(3, "DrainSpec", &drainSpec)
+    v.field(238, "HasReturned", &hasReturned)
   }
 }
 

@@ -25,6 +25,10 @@ public struct DrainStrategy: Record {
 
 /// The last drain of a node.
 public struct DrainMetadata: Record {
+  /// A key of `meta`: only the node's own shutdown has closed it, so it reopens when its agent returns. Any later word of an
+  /// operator on the node's drain or eligibility removes the key.
+  public static let reopeningKey: String = "reopens_on_return"
+
   /// When the drain began.
   public var startedAt: Timestamp = .zeroValue
   /// When it last moved on.

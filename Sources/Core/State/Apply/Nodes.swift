@@ -106,6 +106,7 @@ extension State {
       throw .malformed("node \(payload.node) is being drained; end the drain to make it eligible")
     }
     change(slot, &changes) { stamp, node in
+      node.lastDrain?.meta[DrainMetadata.reopeningKey] = nil
       guard node.schedulingEligibility != payload.eligibility else { return }
       node.schedulingEligibility = payload.eligibility
       let message = payload.eligibility == .eligible ? "eligible" : "ineligible"
@@ -139,6 +140,7 @@ extension State {
       last.updatedAt = stamp.time
       if !payload.meta.isEmpty { last.meta = payload.meta }
       if wasDraining || payload.strategy != nil { node.lastDrain = last }
+      if payload.strategy == nil, !payload.completed { node.lastDrain?.meta[DrainMetadata.reopeningKey] = nil }
       node.drain = node.drainStrategy != nil
     }
     put(payload.evaluations, &changes)

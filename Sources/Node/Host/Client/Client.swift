@@ -54,6 +54,8 @@ public actor Client {
   var unexplained: [Identifier: [TaskStatus]] = [:]
   /// The client is ending: no new runner may start tasks, which nobody would stop or watch.
   var isStopping: Bool = false
+  /// Runs `reopen`. It is one of the chores.
+  var reopening: Task<Void, Never>?
   var destroying: Set<Identifier> = []
   /// As the servers last said it.
   var restoredAt: UInt64 = 0
@@ -139,7 +141,10 @@ public actor Client {
     // Until the first answer nobody knows how long the servers have waited.
     serversAreReached(false)
     await servers.start()
+    let reopening = Task { await reopen() }
+    self.reopening = reopening
     chores = [
+      reopening,
       Task { [configuration] in await OldSnapshotStores.remove(stateDirectory: configuration.stateDirectory) },
       chore(after: .zero) { await $0.reconcileNetworks() },
       chore(after: .zero) { await $0.collectImages() },

@@ -25,7 +25,8 @@ public struct NodeEndpoints: Subsystem {
       payload.node = id
       payload.meta = request.meta
       // Why it was begun stays known beside why it was changed or ended. The autoscaler knows its own drains by that.
-      if node.drainStrategy != nil, let known = node.lastDrain?.meta {
+      if node.drainStrategy != nil, var known = node.lastDrain?.meta {
+        known[DrainMetadata.reopeningKey] = nil
         payload.meta = known.merging(request.meta) { $1 }
       }
       if let spec = request.drainSpec {
@@ -57,15 +58,25 @@ public struct NodeEndpoints: Subsystem {
     }
   }
 
-  /// Drains the node of a client that is about to leave, or tells it whether that is done.
+  /// Drains the node of a client that is about to leave, tells it whether that is done, or reopens the node after its return.
   func drain(_ request: NodeDrainRequest) async throws(ServerError) -> NodeDrainResponse {
     // A leader that is new may not know yet that the drain has begun.
     try await confirmRead(isConsistent: false)
     _ = try NodeAuthentication.node(request.nodeID, request.secretID, in: reader)
+    let node: Node? = reader.node(request.nodeID)?.value
+    let isClosedByItself: Bool = node?.lastDrain?.meta[DrainMetadata.reopeningKey] != nil
+
+    var drain = NodeUpdateDrainRequest()
     if let spec = request.drainSpec {
-      var drain = NodeUpdateDrainRequest()
       drain.drainSpec = spec
       drain.meta = ["message": "the client agent leaves"]
+      // Servers that read only an older format would not remove the key.
+      if isClosedByItself || node?.schedulingEligibility == .eligible, reader.logFormat >= LogFormat.safeDefaults {
+        drain.meta[DrainMetadata.reopeningKey] = "true"
+      }
+      _ = try await self.drain(request.nodeID, drain)
+    } else if request.hasReturned, isClosedByItself {
+      drain.markEligible = true
       _ = try await self.drain(request.nodeID, drain)
     }
     return .with { $0.isDrained = reader.node(request.nodeID)?.value.drainStrategy == nil }

@@ -216,6 +216,29 @@ import Transport
     try await server.remove()
   }
 
+  @Test(arguments: ["never", "before", "after", "by a drain"])
+  func aNodeReopensAfterItsOwnDrainUnlessAnOperatorHasClosedIt(closed: String) async throws {
+    let (server, full, empty) = try await started(makeJob("web"))
+    func ask(_ spec: DrainSpec?) async throws {
+      var request = NodeDrainRequest(nodeID: empty.id, secretID: empty.secret, drainSpec: spec)
+      request.hasReturned = spec == nil
+      try await empty.call(ClientRPC.drain, request, NodeDrainResponse.self)
+      try await server.settle()
+    }
+
+    if closed == "before" { _ = try await server.server.nodes.setEligibility(empty.id, .ineligible) }
+    try await ask(DrainSpec())
+    #expect(record(server, empty)?.schedulingEligibility == .ineligible)
+    if closed == "after" { _ = try await server.server.nodes.setEligibility(empty.id, .ineligible) }
+    if closed == "by a drain" { try await drain(server, empty) }
+
+    try await ask(nil)
+    #expect(record(server, empty)?.schedulingEligibility == (closed == "never" ? .eligible : .ineligible))
+    await full.close()
+    await empty.close()
+    try await server.remove()
+  }
+
   @Test func aClientThatLeavesHasItsNodeDrainedAndHearsWhenThatIsDone() async throws {
     let (server, full, empty) = try await started(makeJob("sum") { $0.type = .batch })
     func ask(_ spec: DrainSpec? = nil) async throws -> Bool {
