@@ -2,11 +2,11 @@ internal import Codec
 package import Model
 
 extension Job {
-  /// Whether two canonical jobs differ only in what a stop, a scaling or the pinning of an image changes.
+  /// Whether two canonical jobs differ only in their editions, and in what a stop, a scaling or the pinning of an image changes.
   package func repeats(_ version: Job) -> Bool { asWritten == version.asWritten }
 
   private var asWritten: Job {
-    var job = State.withoutServersFields(self)
+    var job = State.withoutServersFields(inFirstEdition)
     job.stop = nil
     job.removeIgnoredIDs()
     for index in job.taskGroups.indices {

@@ -15,6 +15,9 @@ public struct Template: Sendable {
     case `default`
     /// The zero value of the map's element type.
     case zero
+    /// As `zero`, except in a map with a `keyKind`. There the key is false in a test, and a rendering that prints it, or
+    /// anything made of it, reports it as missing.
+    case awaited
     /// An error that ends the rendering.
     case error
   }

@@ -39,7 +39,12 @@ import Testing
       let agent = try await Agent.development(scratch)
       try await agent.submit("master", shellJob("master", script: "tail /dev/zero; exec sleep 86400", memory: 32))
       try await agent.submit(
-        "batch", shellJob("batch", type: "batch", script: "tail /dev/zero; true", group: Self.once, memory: 32))
+        "batch",
+        shellJob(
+          "batch", type: "batch", script: "tail /dev/zero; true", group: Self.once, task: "survives_oom_kills = true",
+          memory: 32))
+      try await agent.submit(
+        "backup", shellJob("backup", type: "batch", script: "tail /dev/zero | cat", group: Self.once, memory: 32))
       let master = try await agent.allocation(of: "master", "has lost a process") {
         $0.task.messages("Process OOM Killed").last?.contains("a process") == true
       }
@@ -52,6 +57,9 @@ import Testing
       let done = try await agent.allocation(of: "batch", being: "complete")
       #expect(done.task.messages("Process OOM Killed").count == 1, "\(done.task.messages)")
       #expect(!done.task.events.contains { $0["Details"]?["oom_killed"] == "true" })
+
+      let backup = try await agent.allocation(of: "backup", being: "failed")
+      #expect(backup.task.events.contains { $0["Details"]?["oom_killed"] == "true" })
     }
   }
 

@@ -110,9 +110,9 @@ import Testing
   @Test func optionalMetaIsEmptyAndUnknownVariablesAreWarnedOf() async throws {
     try await Agent.withShared { scratch, agent in
       let job = shellJob(
-        "names", type: "batch", script: "echo \"$A\" $${NOMAD_X:-d}", driver: "raw_exec",
+        "names", type: "batch", script: "echo \"$A\"'${NOMAD_PORT_htpp}' $${NOMAD_X:-d}", driver: "raw_exec",
         group: "network {\n port \"my-http\" {}\n}",
-        task: "env {\n A = \"[${NOMAD_META_extra}]${NOMAD_PORT_htpp}\"\n B = \"${NOMAD_PORT_my-http}\"\n}"
+        task: "env {\n A = \"[${NOMAD_META_extra}]\"\n B = \"${NOMAD_PORT_my-http}\"\n}"
       ).replacing("type = \"batch\"", with: "type = \"batch\"\nparameterized {\n meta_optional = [\"extra\"]\n}")
       let outcome = try await agent.serai("job", "run", try scratch.write("names.nomad.hcl", job))
       let said = outcome.output + outcome.errors

@@ -84,6 +84,8 @@ public struct Job: Record {
   public var jobModifyIndex: UInt64?
   /// The name that `job tag apply` gave to this version, if any.
   @Indirect public var versionTag: JobVersionTag?
+  /// The edition of the rules under which the servers admitted this version; 0 for the first. See `Edition.swift`.
+  public var edition: Int = 0
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -130,6 +132,7 @@ public struct Job: Record {
     v.field(38, "VersionTag", &_versionTag, .diffIgnore)
     v.field(140, "Gang", &gang, .omitEmpty)
     v.field(141, "Dependency", &_dependency, .omitEmpty)
+    v.field(235, "Edition", &edition, [.binaryOnly, .diffIgnore])
   }
 }
 

@@ -72,6 +72,8 @@ public struct JobTask: Record {
   @Indirect public var schedule: TaskSchedule?
   /// How it is warned to save its state; the group's by default.
   @Indirect public var checkpoint: Checkpoint?
+  /// Work that runs to an end may succeed although the kernel has killed one of its processes for want of memory.
+  public var survivesOOMKills: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -110,6 +112,7 @@ public struct JobTask: Record {
     v.field(30, "Actions", &actions)
     v.field(31, "Schedule", &_schedule)
     v.field(150, "Checkpoint", &_checkpoint, .omitEmpty)
+    v.field(237, "SurvivesOOMKills", &survivesOOMKills, .omitEmpty)
   }
 }
 

@@ -36,6 +36,9 @@ public struct Template: Record {
   @Indirect public var wait: WaitConfig?
   /// Fail on a missing key instead of writing `<no value>`; false by default.
   public var errMissingKey: Bool?
+  /// Prints a missing key of a variable or a secret instead of waiting for it. A job file says `error_on_missing_key = false`.
+  /// Nomad's tools send `false` for an `ErrMissingKey` that is not set, so that field cannot say it.
+  public var printsMissingKeys: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -59,6 +62,7 @@ public struct Template: Record {
     v.field(15, "VaultGrace", &vaultGrace)
     v.field(16, "Wait", &_wait)
     v.field(17, "ErrMissingKey", &errMissingKey)
+    v.field(236, "PrintMissingKeys", &printsMissingKeys, .omitEmpty)
   }
 }
 

@@ -58,6 +58,9 @@ public enum UpdateEffect {
   private static func needsReplacement(_ oldGroup: TaskGroup, of old: Job, toRun newGroup: TaskGroup, of new: Job)
     -> Bool
   {
+    // The first edition does what the opt-outs ask for, and does not store them.
+    let oldGroup = old.edition == new.edition ? oldGroup : oldGroup.withoutOptOuts
+    let newGroup = old.edition == new.edition ? newGroup : newGroup.withoutOptOuts
     if old.meta != new.meta { return true }
     if groupDiffers(oldGroup, newGroup) { return true }
     guard oldGroup.tasks.count == newGroup.tasks.count else { return true }

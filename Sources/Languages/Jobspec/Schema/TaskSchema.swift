@@ -9,6 +9,7 @@ let taskSchema = BlockSchema(
     string("user", "User"),
     string("kind", "Kind"),
     bool("leader", "Leader"),
+    bool("survives_oom_kills", "SurvivesOOMKills"),
     duration("kill_timeout", "KillTimeout"),
     string("kill_signal", "KillSignal"),
     duration("shutdown_delay", "ShutdownDelay"),
@@ -161,6 +162,7 @@ let templateSchema = BlockSchema(
     bool("error_on_missing_key", "ErrMissingKey"),
   ],
   reshape: { template, _ in
+    if template["ErrMissingKey"] == false { template["PrintMissingKeys"] = true }
     template.setDefaults(["ChangeMode": "restart", "Splay": 5_000_000_000, "Perms": "0644", "ErrMissingKey": false])
   })
 

@@ -8,20 +8,20 @@ extension Interpreter {
   }
 
   /// Runs the stages in order and stores the result in the pipeline's variables.
-  mutating func evaluate(_ pipeline: Pipeline, dot: Outcome) throws -> TemplateValue {
+  mutating func evaluate(_ pipeline: Pipeline, dot: Outcome) throws -> Outcome {
     var previous: Outcome?
     for stage in pipeline.stages {
       var arguments = stage.arguments.map(Argument.written)
       if let previous { arguments.append(.piped(previous)) }
       do {
-        previous = Outcome(try evaluate(stage.head, arguments, dot: dot).plain)
+        previous = try evaluate(stage.head, arguments, dot: dot).settled
       } catch {
         throw locate(error, in: stage.span)
       }
     }
     let result = previous ?? .absent
     for target in pipeline.targets { try set(target, to: result) }
-    return result.plain
+    return result
   }
 
   /// The arguments go to the last element of the term: its last field, or else its root.
@@ -50,7 +50,7 @@ extension Interpreter {
     case .group(let pipeline):
       try rendering.descend()
       defer { rendering.ascend() }
-      return Outcome(try evaluate(pipeline, dot: dot))
+      return try evaluate(pipeline, dot: dot)
     }
   }
 
@@ -61,6 +61,9 @@ extension Interpreter {
     let found: Outcome
     switch owner {
     case .absent: return try missing(name, in: nil)
+    case .lacking(let key, let value):
+      guard value.isTrue else { return owner }
+      return .lacking(key: key, try select(name, from: .value(value), arguments, dot: dot).plain)
     case .value(.map(let map)):
       if let method = map.methods[name] { return try call(method, name, arguments, dot: dot) }
       found = try map[name].map { Outcome.value($0) } ?? missing(name, in: map)
@@ -84,6 +87,7 @@ extension Interpreter {
     switch rendering.template.missingKey {
     case .default: return .absent
     case .zero: return map.map { .value($0.zeroElement) } ?? .absent
+    case .awaited: return map.map { $0.standIn(for: key) ?? .value($0.zeroElement) } ?? .absent
     case .error: throw FunctionFailure("the key " + Quoting.quoted(key) + " is missing")
     }
   }
@@ -91,35 +95,55 @@ extension Interpreter {
   /// `and` and `or`: evaluates arguments only until one decides, and yields that one or the last.
   private mutating func first(of arguments: [Argument], whoseTruthIs decisive: Bool, dot: Outcome) throws -> Outcome {
     guard !arguments.isEmpty else { throw FunctionFailure("expected at least 1 argument, but got 0") }
-    var result = TemplateValue.nil
+    var result = Outcome.absent
     for argument in arguments {
       result = try value(of: argument, as: .any, dot: dot)
-      if result.isTrue == decisive { break }
+      if result.plain.isTrue == decisive { break }
     }
-    return Outcome(result)
+    return result.settled
   }
 
   private mutating func call(
     _ function: TemplateFunction, _ name: ByteString, _ arguments: [Argument], dot: Outcome
   ) throws -> Outcome {
     var values: [TemplateValue] = []
+    var lackingKey: TemplateDependency?
     for (argument, type) in zip(arguments, try function.parameterTypes(forCount: arguments.count)) {
-      values.append(try value(of: argument, as: type, dot: dot))
+      let outcome = try value(of: argument, as: type, dot: dot)
+      values.append(outcome.plain)
+      lackingKey = lackingKey ?? outcome.lackingKey
     }
-    return Outcome(try function.run(as: name, values, in: rendering))
+    if rendering.template.missingKey == .awaited, let standIn = AwaitedKeys.standIn(forCallOf: name, values) {
+      return standIn
+    }
+    guard let lackingKey else { return Outcome(try function.run(as: name, values, in: rendering)) }
+
+    do {
+      let result = try function.run(as: name, values, in: rendering)
+      return AwaitedKeys.tests.contains(name) ? Outcome(result) : .lacking(key: lackingKey, result)
+    } catch {
+      // It may take the real value.
+      rendering.wait(for: lackingKey)
+      throw error
+    }
   }
 
-  private mutating func value(of argument: Argument, as type: ValueType, dot: Outcome) throws -> TemplateValue {
+  private mutating func value(of argument: Argument, as type: ValueType, dot: Outcome) throws -> Outcome {
     switch argument {
-    case .piped(let outcome): return try Self.value(of: outcome, as: type)
+    case .piped(let outcome): return try converted(outcome, to: type)
     case .written(let term):
       do {
-        if case .constant(let constant) = term.root { return try Self.value(of: constant, as: type) }
-        return try Self.value(of: try evaluate(term, [], dot: dot), as: type)
+        if case .constant(let constant) = term.root { return .value(try Self.value(of: constant, as: type)) }
+        return try converted(try evaluate(term, [], dot: dot), to: type)
       } catch {
         throw locate(error, in: term.span)
       }
     }
+  }
+
+  private func converted(_ outcome: Outcome, to type: ValueType) throws -> Outcome {
+    guard let key = outcome.lackingKey else { return .value(try Self.value(of: outcome, as: type)) }
+    return .lacking(key: key, type.admit(outcome.plain) ?? .zero(of: type))
   }
 
   private static func value(of constant: Constant, as type: ValueType) throws -> TemplateValue {

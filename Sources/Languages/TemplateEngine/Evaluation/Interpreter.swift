@@ -7,12 +7,24 @@ struct Interpreter {
   enum Outcome {
     case absent
     case value(TemplateValue)
+    /// A stand-in for a key that is awaited, or a value that was made of one. It can be tested; printing it waits for the key.
+    case lacking(key: TemplateDependency, TemplateValue)
 
     /// Nil becomes absence, as it does at the end of every stage of a pipeline.
     init(_ value: TemplateValue) { self = value.isNil ? .absent : .value(value) }
 
     /// Absence becomes nil.
-    var plain: TemplateValue { if case .value(let value) = self { value } else { .nil } }
+    var plain: TemplateValue {
+      switch self {
+      case .absent: .nil
+      case .value(let value), .lacking(_, let value): value
+      }
+    }
+
+    var lackingKey: TemplateDependency? { if case .lacking(let key, _) = self { key } else { nil } }
+
+    /// The same outcome at the end of a stage.
+    var settled: Outcome { lackingKey == nil ? Outcome(plain) : self }
   }
 
   let rendering: Rendering
@@ -22,11 +34,15 @@ struct Interpreter {
 
   /// Renders `definition` into the rendering's output, with `data` as the dot and as `$`.
   static func run(_ definition: Definition, over data: TemplateValue, in rendering: Rendering) throws {
+    try run(definition, dot: Outcome(data), in: rendering)
+  }
+
+  private static func run(_ definition: Definition, dot: Outcome, in rendering: Rendering) throws {
     try rendering.charge(definition.variableCount / 16)
     var interpreter = Interpreter(
       rendering: rendering, source: definition.source,
-      variables: [Outcome(data)] + repeatElement(nil, count: definition.variableCount - 1))
-    _ = try interpreter.execute(definition.body, dot: Outcome(data))
+      variables: [dot] + repeatElement(nil, count: definition.variableCount - 1))
+    _ = try interpreter.execute(definition.body, dot: dot)
   }
 
   func value(of variable: Variable) throws -> Outcome {
@@ -70,16 +86,18 @@ struct Interpreter {
     case .text(let span): try rendering.write(source.bytes[span])
     case .action(let pipeline):
       let value = try evaluate(pipeline, dot: dot)
-      if pipeline.targets.isEmpty { try output(value) }
+      guard pipeline.targets.isEmpty else { break }
+      if let key = value.lackingKey { rendering.wait(for: key) }
+      try output(value.plain)
     case .include(let name, let data):
-      let value = try data.map { try evaluate($0, dot: dot) } ?? TemplateValue.nil
-      try Self.run(try rendering.definition(name), over: value, in: rendering)
+      let value = try data.map { try evaluate($0, dot: dot) } ?? Outcome.absent
+      try Self.run(try rendering.definition(name), dot: value, in: rendering)
     case .jump(let jump): return jump
     case .loop(let clause, let otherwise): return try loop(clause, otherwise: otherwise, dot: dot)
     case .choice(let clauses, let movesDot, let otherwise):
       for clause in clauses {
         let value = try evaluate(clause.head, dot: dot)
-        if value.isTrue { return try execute(clause.body, dot: movesDot ? .value(value) : dot) }
+        if value.plain.isTrue { return try execute(clause.body, dot: movesDot ? value : dot) }
       }
       if let otherwise { return try execute(otherwise, dot: dot) }
     }
@@ -96,7 +114,10 @@ struct Interpreter {
 
   private mutating func loop(_ clause: Clause, otherwise: [Statement]?, dot: Outcome) throws -> Jump? {
     let targets = clause.head.targets
-    let items = try LoopItems(try evaluate(clause.head, dot: dot), withKeys: targets.count == 2)
+    let head = try evaluate(clause.head, dot: dot)
+    // A missing list is an empty one, whatever stands in for it.
+    let isMissing = head.lackingKey != nil && !head.plain.isTrue
+    let items = try LoopItems(isMissing ? .nil : head.plain, withKeys: targets.count == 2)
     if items.count == 0, let otherwise {
       // A `break` in the `else` body ends this loop; a `continue` there belongs to the loop around it.
       return try execute(otherwise, dot: dot) == .continue ? .continue : nil
@@ -104,7 +125,7 @@ struct Interpreter {
     for index in 0..<items.count {
       try rendering.charge()
       let item = items.item(index)
-      let element = Outcome.value(item.element)
+      let element = head.lackingKey.map { Outcome.lacking(key: $0, item.element) } ?? .value(item.element)
       if let last = targets.last { try set(last, to: element) }
       if targets.count == 2 { try set(targets[0], to: .value(item.key)) }
       if try execute(clause.body, dot: element) == .break { break }

@@ -8,7 +8,7 @@ public final class Rendering {
   public let limits: TemplateLimits
   /// Outside values that the template asked for.
   public private(set) var used: Set<TemplateDependency> = []
-  /// Those of `used` that the host does not know yet.
+  /// Those of `used` that the host does not know yet, and the missing keys that were printed.
   public private(set) var missing: Set<TemplateDependency> = []
   /// What the template keeps between calls of `scratch`.
   public let scratch = TemplateMap()
@@ -90,6 +90,9 @@ public final class Rendering {
     if value == nil { missing.insert(dependency) }
     return value
   }
+
+  /// Notes that the text depends on a key that is missing.
+  func wait(for key: TemplateDependency) { missing.insert(key) }
 
   /// Renders another template of the set over `data` and returns its text instead of printing it.
   func text(of name: ByteString, over data: TemplateValue) throws -> ByteString {

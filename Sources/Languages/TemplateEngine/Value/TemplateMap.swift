@@ -13,12 +13,15 @@ public final class TemplateMap: TemplateContainer, @unchecked Sendable {
   public let methods: [ByteString: TemplateFunction]
   /// What stands for an absent key where the zero value is asked for.
   public let zeroElement: TemplateValue
+  /// Set for a map whose keys `MissingKey.awaited` waits for: the function of the dependency that names a missing one.
+  public let keyKind: ByteString?
 
   /// A map; `type` must be the type of every value, or `.any`.
   public init(
     _ entries: [ByteString: TemplateValue] = [:], of type: ValueType = .any,
-    methods: [ByteString: TemplateFunction] = [:], zeroElement: TemplateValue? = nil
+    methods: [ByteString: TemplateFunction] = [:], zeroElement: TemplateValue? = nil, keyKind: ByteString? = nil
   ) {
+    self.keyKind = keyKind
     self.storage = Mutex(entries)
     self.elementType = type
     self.methods = methods

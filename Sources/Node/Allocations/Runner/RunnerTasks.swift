@@ -53,7 +53,7 @@ extension AllocationRunner {
   func startRequest(of task: JobTask, _ environment: TaskEnvironment, attempt: Int) -> TaskStart {
     var limits = plan.limits(of: task)
     limits.coreMHz = context.nodeValues["attr.cpu.frequency"].flatMap { Int($0) } ?? 0
-    limits.oomKillsTask = context.configuration.oomKillsTask
+    limits.oomKillsTask = context.configuration.oomKillsTask || plan.failsAtOOMKill(task)
     limits.locksMemory = RDMA.isAmong(plan.devices(of: task.name))
     return TaskStart(
       allocationID: id, taskName: task.name, attempt: attempt, config: environment.interpolation(task.config),

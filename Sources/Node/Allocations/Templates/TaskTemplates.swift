@@ -45,12 +45,15 @@ struct TaskTemplates: Sendable {
   let holdsValues: @Sendable () -> Bool
   /// The configuration that the task starts, or has started, with.
   var values: HeldValues = HeldValues()
+  /// See `Job.hasSafeDefaults`.
+  var hasSafeDefaults: Bool = false
 
   /// One of the templates, ready to be rendered.
   func rendering(_ template: Model.Template) -> TemplateRendering {
     TemplateRendering(
       template: template, variables: interpolation.values, interpolation: interpolation, directories: directories,
-      sources: sources, queries: queries, settings: settings, functions: functions, budget: budget, owner: owner)
+      sources: sources, queries: queries, settings: settings, functions: functions, budget: budget, owner: owner,
+      hasSafeDefaults: hasSafeDefaults)
   }
 
   /// Renders the templates in order, as one may read the file of another. Waits for what the sources don't have yet.
@@ -158,7 +161,8 @@ struct TaskTemplates: Sendable {
         )
       }
       let silent = lacking.first { $0.reading.answer == nil }?.query.system
-      let reason = (outage?.system ?? silent).map { "for \($0)" } ?? lacking.first?.query.awaited ?? ""
+      let reason =
+        (outage?.system ?? silent).map { "for \($0)" } ?? lacking.first?.query.awaited ?? "until that key is set"
       // The words of an error may differ from one attempt to the next.
       let subject = "\(missing) \(reason) \(outage != nil)"
       if subject != reported {

@@ -193,7 +193,7 @@ package final class TemplateHook: TaskHook {
       directories: context.directories(of: task.name),
       sources: [servers] + providers.flatMap(\.templateSources),
       queries: node.queries, settings: node.settings, functions: node.functions, budget: node.budget, owner: owner,
-      holdsValues: rollout.holdsValues(of: task), values: values)
+      holdsValues: rollout.holdsValues(of: task), values: values, hasSafeDefaults: context.plan.job.hasSafeDefaults)
   }
 
   private static func run(

@@ -24,6 +24,8 @@ struct TemplateRendering: Sendable {
   let functions: [ByteString: TemplateFunction]
   let budget: RenderingBudget
   let owner: FairTurns.Owner
+  /// See `Job.hasSafeDefaults`.
+  var hasSafeDefaults: Bool = false
   /// Answers that are used in place of the present ones.
   var held: HeldAnswers = HeldAnswers()
 
@@ -100,7 +102,8 @@ struct TemplateRendering: Sendable {
     var engine = TemplateEngine.Template(ByteString(name))
     engine.leftDelimiter = ByteString(template.leftDelim ?? "")
     engine.rightDelimiter = ByteString(template.rightDelim ?? "")
-    engine.missingKey = template.errMissingKey == true ? .error : .zero
+    let awaitsKeys: Bool = hasSafeDefaults && !template.printsMissingKeys
+    engine.missingKey = template.errMissingKey == true ? .error : awaitsKeys ? .awaited : .zero
     engine.functions = functions
     var result = Result(answers: used)
     let answers = used.compactMapValues { held.answer(to: $0.query) ?? $0.reading.answer }

@@ -34,6 +34,10 @@ package struct AllocationPlan: Sendable {
     allocation.allocatedResources?.tasks[task]?.devices ?? []
   }
 
+  /// Whether the loss of any process fails the task. Its exit status would hide that loss: a shell reports the last command of
+  /// a pipeline.
+  package func failsAtOOMKill(_ task: JobTask) -> Bool { successEnds(task) && !task.survivesOOMKills }
+
   /// The machine of the allocation, no task begun.
   package func machine(maxKillTimeout: Nanoseconds) -> AllocationMachine {
     var machine = AllocationMachine()

@@ -91,9 +91,10 @@ public final class JobAdmission: Subsystem {
     try requireOwnNames(job, in: state)
     let stored: StoredJob? = state.job(job.key)
     if request.enforceIndex { try enforce(request.jobModifyIndex, on: stored) }
-    guard let current = stored?.spec.value else { return }
+    guard let current = stored?.spec.value else { return setEdition(of: &job, in: state) }
     try checkTransition(from: current, to: job)
     keep(request, from: current, in: &job)
+    setEdition(of: &job, in: state)
     if let problem = job.instanceProblems(limit: configuration.jobMaxCount).first {
       throw ServerError(.invalid, problem)
     }
@@ -225,7 +226,7 @@ public final class JobAdmission: Subsystem {
     errors += job.unknownTimeZones { configuration.duties.timeZone($0) != nil }
     errors += job.vaultProblems(configuration.identity)
     let state = reader
-    errors += dataLossProblems(of: job, in: state)
+    errors += newVersionProblems(of: job, in: state)
     if let namespace = job.namespace, state.namespace(namespace) == nil {
       errors.append(
         "job: namespace \"\(namespace)\" does not exist: create it with `serai namespace apply \(shellWord(namespace))`"

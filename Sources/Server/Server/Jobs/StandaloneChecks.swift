@@ -14,7 +14,8 @@ public enum StandaloneChecks {
     job.canonicalize()
     job.addMeshTasks()
     job.fillRegistrationDefaults()
-    return findings(of: job, given: given, driverFindings: driverFindings)
+    let found = findings(of: job, given: given, driverFindings: driverFindings)
+    return (found.problems + job.undefinedVariableProblems, found.warnings)
   }
 
   /// - Parameters:

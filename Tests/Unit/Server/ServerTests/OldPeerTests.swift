@@ -75,6 +75,17 @@ import Transport
     try await cluster.remove()
   }
 
+  @Test func jobsStayInTheFirstEditionBesideAnOldServer() async throws {
+    let cluster = try await TestServer()
+    let server = cluster.server
+    await join(member(2, reading: 6), server)
+    try await until("it is a member") { server.raftStatus.peers.count == 2 }
+
+    _ = try await server.jobs.register(.with { $0.job = makeJob("web") }, namespace: "default")
+    #expect(server.reader.job(JobKey("default", "web"))?.spec.value.edition == 0)
+    try await cluster.remove()
+  }
+
   @Test func anOldRegionIsNotAsked() async {
     let links = PeerLinks(name: "s1.global", region: "global", logger: .silent)
     for version in [Self.tooOld, Self.oldest] {

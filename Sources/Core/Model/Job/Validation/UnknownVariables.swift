@@ -34,9 +34,9 @@ private struct RuntimeVariables {
     }
   }
 
-  mutating func add(networks: [NetworkResource]) {
+  mutating func add(networks: [NetworkResource], prefix: String = "") {
     for port in networks.flatMap({ $0.reservedPorts + $0.dynamicPorts }) {
-      names.formUnion(Self.perPort.map { JobTask.variableName("\($0)_\(port.label)") })
+      names.formUnion(Self.perPort.map { JobTask.variableName("\($0)_\(prefix)\(port.label)") })
     }
   }
 
@@ -83,22 +83,73 @@ extension JobTask {
   }
 }
 
+extension Job {
+  /// Refuses each `${NOMAD_…}` in `env` that can never have a value. The task would take the reference itself for its setting.
+  public var undefinedVariableProblems: [String] {
+    let ofJob = RuntimeVariables(job: self)
+    return taskGroups.flatMap { group in
+      let ofGroup = ofJob.adding(group)
+      return group.tasks.flatMap { task in
+        ofGroup.adding(task).undefined(inEnvironmentOf: task).map { key, name in
+          "group \"\(group.name)\" > task \"\(task.name)\" > env: \(key) uses ${\(name)}, which never has a value here; "
+            + "check the name, the port label or meta key"
+        }
+      }
+    }
+  }
+}
+
+extension RuntimeVariables {
+  /// Where an agent's environment may say how to reach the API. A `raw_exec` task inherits that environment.
+  private static let ofAgent: Set<String> = [
+    "NOMAD_ADDR", "NOMAD_CACERT", "NOMAD_CAPATH", "NOMAD_CLIENT_CERT", "NOMAD_CLIENT_KEY", "NOMAD_TLS_SERVER_NAME",
+  ]
+
+  fileprivate func adding(_ group: TaskGroup) -> RuntimeVariables {
+    var variables = self
+    variables.add(meta: group.meta.keys)
+    variables.add(upstreams: group.services.flatMap(\.upstreams))
+    variables.add(networks: group.networks + group.tasks.flatMap { $0.resources?.networks ?? [] })
+    for task in group.tasks { variables.add(networks: task.resources?.networks ?? [], prefix: task.name + "_") }
+    return variables
+  }
+
+  fileprivate func adding(_ task: JobTask) -> RuntimeVariables {
+    var variables = self
+    variables.add(meta: task.meta.keys)
+    return variables
+  }
+
+  /// The references in a task's `env` that nothing can define, each with the key that has it.
+  fileprivate func undefined(inEnvironmentOf task: JobTask) -> [(key: String, name: String)] {
+    // The names that such a template defines are known only on the node.
+    let hasOpenTemplate = task.templates.contains {
+      $0.envvars == true && ($0.sourcePath?.isEmpty == false || $0.embeddedTmpl?.contains("range") == true)
+    }
+    if hasOpenTemplate { return [] }
+
+    func mayBeDefined(_ name: String) -> Bool {
+      JobValidator.defines(task, name) || name.hasPrefix("NOMAD_ENVOY_")
+        || (task.config["port_map"] != nil && name.hasPrefix("NOMAD_PORT_"))
+        || (task.driver == "raw_exec" && Self.ofAgent.contains(name))
+    }
+    return task.env.sorted { $0.key < $1.key }.flatMap { key, value in
+      unknown(in: [value]).filter { !mayBeDefined($0) }.map { (key: key, name: $0) }
+    }
+  }
+}
+
 extension JobValidator {
   /// Warns of each `${NOMAD_…}` that nothing defines: it would reach the task as it is written.
   mutating func warnOfUnknownVariables() {
     let ofJob = RuntimeVariables(job: job)
     warn(of: ofJob.unknown(in: Array(job.meta.values)).filter { !Self.mayBeAPort($0) })
     for group in job.taskGroups {
-      var ofGroup = ofJob
-      ofGroup.add(meta: group.meta.keys)
-      ofGroup.add(upstreams: group.services.flatMap(\.upstreams))
-      ofGroup.add(networks: group.networks + group.tasks.flatMap { $0.resources?.networks ?? [] })
+      let ofGroup = ofJob.adding(group)
       within("group", group.name) { validator in
         validator.warn(of: ofGroup.unknown(in: Array(group.meta.values) + group.services.flatMap(Self.texts(of:))))
         for task in group.tasks {
-          var ofTask = ofGroup
-          ofTask.add(meta: task.meta.keys)
-          let unknown = ofTask.unknown(in: Self.texts(of: task)).filter { !Self.defines(task, $0) }
+          let unknown = ofGroup.adding(task).unknown(in: Self.texts(of: task)).filter { !Self.defines(task, $0) }
           validator.within("task", task.name) { $0.warn(of: unknown) }
         }
       }
@@ -116,7 +167,7 @@ extension JobValidator {
     name.split(separator: "_").contains { ["IP", "PORT", "ADDR"].contains($0) }
   }
 
-  private static func defines(_ task: JobTask, _ name: String) -> Bool {
+  fileprivate static func defines(_ task: JobTask, _ name: String) -> Bool {
     task.env[name] != nil || (name.hasPrefix("NOMAD_TOKEN") && task.allIdentities.contains(where: \.env))
       || task.templates.contains { $0.envvars == true && ($0.embeddedTmpl ?? "").contains(name) }
   }

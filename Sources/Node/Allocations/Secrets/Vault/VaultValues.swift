@@ -104,7 +104,7 @@ extension VaultGrant: TemplateAnswer {
           ("RequestID", .text(json["request_id"]?.stringValue ?? "")), ("LeaseID", .text(response.leaseID ?? "")),
           ("LeaseDuration", TemplateValue(json["lease_duration"] ?? 0)),
           ("Renewable", .bool(json["renewable"] == true)),
-          ("Data", TemplateValue(.object(response.data), spelling: response.spelling)),
+          ("Data", TemplateValue(.object(response.data), spelling: response.spelling).awaitingKeys(as: "secretKey")),
           ("Warnings", TemplateValue(.array(json["warnings"]?.arrayValue ?? []))),
           ("Auth", record("*dependency.SecretAuth", auth, of: json["auth"])),
           ("WrapInfo", record("*dependency.SecretWrapInfo", wrapping, of: json["wrap_info"])),

@@ -17,6 +17,8 @@ extension NodeVariablesResponse {
 }
 
 extension Variable {
+  private static let keyKind: ByteString = "variableKey"
+
   /// The items by key, with the methods of `NomadVarItems`.
   var templateItems: TemplateMap {
     let pairs = items.entries.map { (key: ByteString($0.key), value: ByteString($0.value)) }
@@ -29,13 +31,14 @@ extension Variable {
     let methods: [ByteString: TemplateFunction] = [
       "Keys": method { .strings(pairs.map(\.key)) },
       "Values": method { .strings(pairs.map(\.value)) },
-      "ItemsMap": method { .map(TemplateMap(texts)) },
+      "ItemsMap": method { .map(TemplateMap(texts, keyKind: Self.keyKind)) },
       "Tuples": method { .list(pairs.map { Self.tuple($0.key, $0.value) }) },
       "Metadata": method { .object(templateMetadata) },
       "Parent": method { .object(templateParent) },
     ]
     return TemplateMap(
-      entries, of: .object(VariableItem.goName), methods: methods, zeroElement: .object(VariableItem("", "", of: self)))
+      entries, of: .object(VariableItem.goName), methods: methods, zeroElement: .object(VariableItem("", "", of: self)),
+      keyKind: Self.keyKind)
   }
 
   private static func tuple(_ key: ByteString, _ value: ByteString) -> TemplateValue {

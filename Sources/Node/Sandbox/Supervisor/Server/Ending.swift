@@ -108,11 +108,13 @@ extension SupervisorServer {
         return send(.failed(error), to: client, number: starter.request)
       }
     }
-    let signal = status?.signal ?? 0
-    let isOutOfMemory: Bool = task.hasEndedForMemory(status)
+    let isOvertaken: Bool = task.hasOutrunMemoryKill(status)
+    let killSignal: Int32 = 9
+    let signal = isOvertaken ? killSignal : status?.signal ?? 0
+    let isOutOfMemory: Bool = isOvertaken || task.hasEndedForMemory(status)
     if !isOutOfMemory { announceMemoryKills(of: task) }
     let exit = TaskExit(
-      exitCode: status.map { $0.exitCode ?? 128 + signal } ?? -1, signal: signal,
+      exitCode: status.map { (isOvertaken ? nil : $0.exitCode) ?? 128 + signal } ?? -1, signal: signal,
       dumpedCore: status?.dumpedCore ?? false, oomKilled: isOutOfMemory, isKnown: status != nil,
       endedNanoseconds: Clock.realtimeNanoseconds, memoryPeakBytes: task.memoryPeakBytes,
       memoryLimitBytes: task.record.spec.sandbox.limits.memoryBytes ?? 0,

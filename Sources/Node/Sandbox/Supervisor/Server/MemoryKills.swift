@@ -80,6 +80,11 @@ extension SupervisedTask {
     return true
   }
 
+  /// Whether the task was to end with its first lost process, and exited with 0 before it could be killed. It counts as killed.
+  func hasOutrunMemoryKill(_ status: WaitStatus?) -> Bool {
+    record.spec.sandbox.limits.oomKillsAll && oomKills > 0 && status?.exitCode == 0
+  }
+
   func hasEndedForMemory(_ status: WaitStatus?) -> Bool {
     guard let lastOOMKillAt, status?.exitCode != 0, case .ending(_, let since) = phase else { return false }
     return since - lastOOMKillAt < Self.consequenceNanoseconds

@@ -18,10 +18,12 @@ import Testing
     }
   }
 
-  private func render(_ text: String, _ host: Host) throws -> TemplateResult {
+  private func render(_ text: String, _ host: Host, missingKey: TemplateEngine.Template.MissingKey = .zero) throws
+    -> TemplateResult
+  {
     var template = TemplateEngine.Template("t")
     template.functions = FunctionSets.consulTemplate
-    template.missingKey = .zero
+    template.missingKey = missingKey
     try template.parse(ByteString(text))
     return template.renderTracking(host: host)
   }
@@ -63,6 +65,41 @@ import Testing
     host.response.variable = Self.variable
     let result = try render("{{with nomadVar `app/db`}}\(body){{end}}", host)
     #expect(result.output.description == expected && result.missing.isEmpty)
+  }
+
+  private func renderAwaitingKeys(_ body: String) throws -> TemplateResult {
+    var host = Host()
+    host.response.variable = Self.variable
+    return try render("{{with nomadVar `app/db`}}\(body){{end}}", host, missingKey: .awaited)
+  }
+
+  @Test(arguments: [
+    "{{.other}}", "{{.other.Value}}", "{{index . `other`}}", "{{.other | toJSON}}", "{{printf `%s:%s` .user .other}}",
+    "{{$x := .other}}{{$x}}", "{{.ItemsMap.other}}", "{{.Parent.Items.other}}", "{{or .other .other}}",
+    "{{with printf `a%s` .other}}{{.}}{{end}}", "{{.other.Value | parseJSON | toJSON}}",
+  ])
+  func aMissingKeyThatIsPrintedIsWaitedFor(_ body: String) throws {
+    #expect(try renderAwaitingKeys(body).missing.map(\.description) == [#"variableKey("other")"#])
+  }
+
+  @Test(arguments: [
+    ("{{if .other}}x{{else}}y{{end}}{{if .user}}z{{end}}", "yz"), ("{{with .other}}{{.}}{{end}}", ""),
+    ("{{if .other.Value}}x{{end}}{{if not .other}}y{{end}}", "y"), ("{{or .other `d`}}", "d"),
+    ("{{.other.Value | sprig_default `d`}}", "d"), ("{{if eq .other.Value `on`}}x{{end}}", ""),
+    ("{{if .other.Value | trimSpace}}x{{end}}", ""), ("{{if index . `other`}}x{{end}}{{index . `user`}}", "me"),
+    ("{{(sprig_dict).other}}", "<no value>"),
+  ])
+  func aMissingKeyCanBeOptional(_ body: String, _ expected: String) throws {
+    let result = try renderAwaitingKeys(body)
+    #expect(result.output.description == expected && result.missing.isEmpty && result.error == nil)
+  }
+
+  @Test func theKeysOfASecretAreAwaitedAtEveryDepth() throws {
+    let secret = try TemplateValue(json: Array(#"{"data":{"user":"me"}}"#.utf8)).awaitingKeys(as: "secretKey")
+    var template = TemplateEngine.Template("t")
+    template.missingKey = .awaited
+    try template.parse("{{.data.user}}{{if .data.optional}}x{{end}}{{.data.password}}")
+    #expect(template.renderTracking(secret).missing.map(\.description) == [#"secretKey("password")"#])
   }
 
   @Test func whatIsNotThereIsWaitedForOrFalse() throws {
