@@ -1,12 +1,27 @@
 /// Decides where the agent may connect on behalf of a job.
-public final class DialGuard: Sendable, Equatable {
+public final class DialGuard: Sendable, Hashable {
   /// Says why a connection is refused, or nil. `address` is nil before the host's name is looked up.
   public typealias Decision = @Sendable (_ place: HostPort, _ address: IPAddress?) -> String?
 
-  private let decide: Decision
+  /// Calls `open` inside a network namespace, on the calling thread; or not at all, if it cannot enter.
+  public typealias Network = @Sendable (_ open: () -> Void) -> Void
 
-  /// `decide` must not block.
-  public init(_ decide: @escaping Decision) { self.decide = decide }
+  private let decide: Decision
+  private let network: Network?
+
+  /// `decide` must not block. Without `network`, connections come from the host's.
+  public init(_ decide: @escaping Decision, network: Network? = nil) {
+    self.decide = decide
+    self.network = network
+  }
+
+  /// Opens a socket in the network that connections come from; nil if that cannot be entered.
+  public func inNetwork<Socket>(_ open: () -> Socket) -> Socket? {
+    guard let network else { return open() }
+    var socket: Socket?
+    network { socket = open() }
+    return socket
+  }
 
   /// Why a host may not be looked up or connected to; nil if it may. Ask again with each address that is found.
   public func refusal(of place: HostPort, at found: IPAddress? = nil) -> String? {
@@ -19,4 +34,7 @@ public final class DialGuard: Sendable, Equatable {
 
   /// By identity.
   public static func == (left: DialGuard, right: DialGuard) -> Bool { left === right }
+
+  /// By identity.
+  public func hash(into hasher: inout Hasher) { hasher.combine(ObjectIdentifier(self)) }
 }

@@ -20,8 +20,9 @@ extension StateReader {
   }
 
   /// Whether only other namespaces list a name. A confined one must list a name of the agents to use it.
-  /// The name of a service's sidecar is closed with that of the service.
+  /// The name of a service's sidecar is closed with that of the service. A private name says itself whose it is.
   public func isClosed(_ name: String, to namespace: String) -> Bool {
+    if let owner = PrivateName(parsing: name)?.namespace { return owner != namespace }
     if listedNames.isEmpty { return false }
     let suffix: String = MeshEndpoint.sidecarSuffix
     return isListedByOthers(name, than: namespace)
@@ -37,7 +38,6 @@ extension StateReader {
 
   /// The same for a service and for those whose calls it accepts. A job does not choose its sidecar's name, so no glob takes that away.
   public func isClosed(_ service: OfferedService, to namespace: String) -> Bool {
-    if listedNames.isEmpty { return false }
     let isSidecar: Bool = service.meshServices.contains { $0 + MeshEndpoint.sidecarSuffix == service.name }
     return ((isSidecar ? [] : [service.name]) + service.meshServices).contains { isClosed($0, to: namespace) }
   }
@@ -53,6 +53,7 @@ extension StateReader {
 
   /// Whether a namespace may have the certificate and the calls of a name in the mesh.
   public func isMeshNameOpen(_ name: String, to namespace: String, enforcesACLs: Bool) -> Bool {
+    if let owner = PrivateName(parsing: name)?.namespace { return owner == namespace }
     var owners: [String] = namespaces(listing: name)
     if owners.isEmpty, enforcesACLs { owners = namespaces(usingMeshName: name) }
     return owners.isEmpty || owners.contains(namespace)

@@ -78,11 +78,17 @@ final class ClientSocket {
 
   private static func connect(_ target: GRPCChannel.Target) throws(GRPCStatus) -> FileDescriptor {
     switch target {
-    case .tcp(let host, let port):
+    case .tcp(let host, let port, let origin):
       guard let address = UInt16(exactly: port).flatMap({ SocketAddress(host: host, port: $0) }) else {
         throw target.unavailable("this is not an IP address and a port")
       }
-      do { return try address.startDial { _ = serai_net_no_delay($0) } } catch {
+      func dial() -> Result<Int32, SystemError> {
+        Result { () throws(SystemError) in try address.startDial { _ = serai_net_no_delay($0) }.release() }
+      }
+      guard let result = origin == nil ? dial() : origin?.inNetwork(dial) else {
+        throw target.unavailable("its network has gone")
+      }
+      do throws(SystemError) { return FileDescriptor(adopting: try result.get()) } catch {
         throw target.unavailable("\(error.errno)")
       }
     case .unix(let path):
@@ -102,7 +108,7 @@ final class ClientSocket {
 extension GRPCChannel.Target {
   /// The name that a certificate must have unless another is configured.
   var host: String {
-    if case .tcp(let host, _) = self { host } else { "localhost" }
+    if case .tcp(let host, _, _) = self { host } else { "localhost" }
   }
 
   func unavailable(_ reason: String) -> GRPCStatus {

@@ -1,5 +1,6 @@
 internal import Linux
 internal import Locks
+public import Net
 
 /// How a channel uses TLS. The server's certificate is checked against the system's CAs.
 public struct GRPCTLS: Sendable, Hashable {
@@ -20,8 +21,8 @@ public final class GRPCChannel: Sendable {
   /// Where the server listens.
   public enum Target: Sendable, Hashable, CustomStringConvertible {
     case unix(path: String)
-    /// `host` is an IP address.
-    case tcp(host: String, port: Int)
+    /// `host` is an IP address. The connection comes from the network of `origin`, which the caller has asked for a refusal.
+    case tcp(host: String, port: Int, origin: DialGuard? = nil)
 
     /// The path, or `host:port`.
     public var description: String {
@@ -29,7 +30,7 @@ public final class GRPCChannel: Sendable {
     }
 
     var authority: String {
-      if case .tcp(let host, let port) = self { hostPort(host, port) } else { "localhost" }
+      if case .tcp(let host, let port, _) = self { hostPort(host, port) } else { "localhost" }
     }
   }
 

@@ -67,11 +67,25 @@ extension JobHealth {
         severity, statuses, isDeploying: deployment?.isActive == true || statuses.contains(where: \.isChanging))
     }
 
+    if ![.complete, .failed].contains(status) { judgeUsedNames(of: job, state) }
+
     if let problem = state.planRefusal(of: stored.key) {
       if status != .failing { status = running > 0 ? .degraded : .blocked }
       reason = "\(problem); \(WaitWords.afterRefusal)"
       waitReason = .evaluation
     }
+  }
+
+  /// A call to a name that no job offers fails, however well the caller's own tasks do.
+  private mutating func judgeUsedNames(of job: Job, _ state: StateReader) {
+    let callers: [TaskGroup] = job.taskGroups.filter { $0.count != 0 }
+    let names: Set<String> = Set(callers.flatMap { state.unofferedNames(usedBy: $0, in: namespace) })
+    if names.isEmpty { return }
+
+    let listed: String = names.sorted().map { "\"\($0)\"" }.joined(separator: ", ")
+    let problem: String = "it uses \(listed), which no job of namespace \"\(namespace)\" offers as a private service"
+    reason = reason.isEmpty ? problem : "\(reason); \(problem)"
+    if [.healthy, .running].contains(status) { status = .degraded }
   }
 
   private func statusOfService(_ severity: Severity?, _ statuses: [GroupStatus], isDeploying: Bool) -> Status {

@@ -56,6 +56,8 @@ public struct TaskGroup: Record {
   @Indirect public var checkpoint: Checkpoint?
   /// The digests that a revert or `-refresh-images` has tied tags to, by the full name of the image. Only servers set it.
   public var pinnedImages: [String: String] = [:]
+  /// The private services of the namespace that its tasks call by name.
+  public var uses: [String] = []
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -89,6 +91,7 @@ public struct TaskGroup: Record {
     v.field(141, "Dependency", &_dependency, .omitEmpty)
     v.field(150, "Leader", &leader, .omitEmpty)
     v.field(151, "Checkpoint", &_checkpoint, .omitEmpty)
+    v.field(225, "Uses", &uses, .omitEmpty)
   }
 }
 

@@ -58,6 +58,9 @@ public struct Intention: Record {
   /// What is wrong with it, one sentence each.
   public var problems: [String] {
     var problems = [Self.problem(with: source, as: "source"), Self.problem(with: destination, as: "destination")]
+    if PrivateName(parsing: destination) != nil {
+      problems.append("\"\(destination.prefix(64))\" is a private service: list it in the uses of the calling group")
+    }
     if action != "allow" && action != "deny" {
       problems.append("the action is \"\(action.prefix(64))\": it must be \"allow\" or \"deny\"")
     }
@@ -93,6 +96,12 @@ public struct IntentionDecision: Record {
 
   /// Decides a call.
   public init(from source: String, to destination: String, by intentions: [Intention], allowsByDefault: Bool) {
+    if let name = PrivateName(parsing: destination) {
+      isAllowed = source == name.caller
+      reason = "a private service admits only the groups that have it in uses"
+      return
+    }
+
     let deciding = intentions.filter {
       $0.covers(destination) && ($0.source == Intention.wildcard || $0.source.utf8.elementsEqual(source.utf8))
     }.max { $0.precedence < $1.precedence }

@@ -36,6 +36,7 @@ extension Service {
   /// The label or number of the port that accepts mutual TLS; nil if there is none.
   public var meshPortLabel: String? {
     switch meshRole {
+    case .sidecar where isCallerOnly: nil
     case .sidecar:
       connect?.sidecarService.flatMap { $0.port.isEmpty ? nil : $0.port } ?? MeshRole.sidecar.name(for: name)
     case .terminating, .native: portLabel
@@ -45,6 +46,11 @@ extension Service {
 
   /// The services that its sidecar makes reachable.
   public var upstreams: [ConsulUpstream] { connect?.sidecarService?.proxy?.upstreams ?? [] }
+
+  /// The names of the services that its proxy calls.
+  public var callees: [String] {
+    upstreams.map(\.destinationName) + (connect?.gateway?.ingress?.listeners ?? []).flatMap { $0.services.map(\.name) }
+  }
 
   /// The names of the services that its terminating gateway stands in for.
   public var linkedServices: [String] { connect?.gateway?.terminating?.services.map(\.name) ?? [] }

@@ -1,4 +1,4 @@
-// The tasks and ports that the servers add to a job for its `connect` blocks.
+// The tasks and ports that the servers add to a job for its `connect` blocks and private services.
 
 import Codec
 
@@ -6,8 +6,9 @@ extension Job {
   /// Adds a task for each sidecar and gateway, their ports, and the paths and ports of checks with `expose`. Call it on the
   /// canonical form. Repeating it changes nothing, and what is wrong with the blocks is left for `validate()`.
   public mutating func addMeshTasks() {
-    for index in taskGroups.indices where taskGroups[index].usesMesh {
+    for index in taskGroups.indices {
       var group = taskGroups[index]
+      group.expandPrivateServices(in: self)
       for place in group.services.indices { group.addMeshParts(ofService: place, in: self) }
       taskGroups[index] = group
     }
@@ -28,7 +29,7 @@ extension TaskGroup {
         fill(&tasks[task].kind, role.kind(of: service.name))
       }
     case .sidecar:
-      addPort(service.meshPortLabel ?? "")
+      if let label = service.meshPortLabel { addPort(label) }
       edit(&service.connect) { edit(&$0.sidecarService) { edit(&$0.proxy) { $0.fillStoredForm() } } }
       for check in service.checks.indices { expose(check: check, of: &service) }
     case .terminating:

@@ -42,6 +42,8 @@ public struct Service: Record {
   public var cluster = ""
   /// Consul's kind of service; empty for a plain one.
   public var kind = ""
+  /// Only the groups of its namespace that have it in `uses` can call it, through the mesh.
+  public var isPrivate: Bool = false
   /// Has no effect. Registration warns of it and does not keep it.
   public var ignoredID: String = ""
 
@@ -82,6 +84,7 @@ public struct Service: Record {
     v.field(19, "Cluster", &cluster)
     v.field(20, "Kind", &kind)
     v.field(21, "ID", &ignoredID, [.jsonOnly, .omitEmpty, .diffIgnore])
+    v.field(225, "Private", &isPrivate, .omitEmpty)
   }
 }
 

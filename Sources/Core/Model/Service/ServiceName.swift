@@ -16,7 +16,7 @@ extension Job {
     return Self.filling(service.name, with: values)
   }
 
-  /// The names of its services that the job alone decides, in lower case.
+  /// The names of its services that the job alone decides, in lower case. Those of private services are not shared.
   /// - Parameter meshOnly: only those for which it gets a certificate of the mesh.
   public func claimedNames(meshOnly: Bool) -> Set<String> {
     var names: Set<String> = []
@@ -24,6 +24,7 @@ extension Job {
       let group: TaskGroup = taskGroups[place]
       for task in [nil] + group.tasks.map(Optional.some) {
         for var service in task?.services ?? group.services where !meshOnly || service.meshRole != nil {
+          if service.isPrivate { continue }
           for name in [service.name] + service.linkedServices {
             service.name = name
             names.insert(claimedName(of: service, in: group, task).lowercased())

@@ -7,6 +7,7 @@ let groupSchema = BlockSchema(
   [
     int("count", "Count"),
     bool("leader", "Leader"),
+    strings("uses", "Uses"),
     stringMap("meta", "Meta"),
     duration("shutdown_delay", "ShutdownDelay"),
     duration("max_run_duration", "MaxRunDuration"),

@@ -8,6 +8,7 @@ let serviceSchema = BlockSchema([
   strings("canary_tags", "CanaryTags"),
   bool("enable_tag_override", "EnableTagOverride"),
   string("port", "PortLabel"),
+  bool("private", "Private"),
   string("address_mode", "AddressMode"),
   string("address", "Address"),
   string("task", "TaskName"),

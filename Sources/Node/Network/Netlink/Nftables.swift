@@ -13,8 +13,9 @@ enum Nftables {
     case transport = 2
   }
 
-  /// NFT_META_OIF, NFT_META_NFPROTO and NFT_META_L4PROTO.
+  /// NFT_META_IIF, NFT_META_OIF, NFT_META_NFPROTO and NFT_META_L4PROTO.
   enum Meta: Int32 {
+    case inputLink = 4
     case outputLink = 5
     case family = 15
     case transport = 16
@@ -106,9 +107,11 @@ enum Nftables {
     var deletion: Message { (2, 0, [Attribute(1, text: name)]) }
 
     /// Adds a chain unless it is there, and replaces its rules.
-    func chain(_ chain: String, at hook: Hook? = nil, priority: Int32 = 0, rules: [Steps]) -> [Message] {
+    func chain(_ chain: String, at hook: Hook? = nil, type: String = "filter", priority: Int32 = 0, rules: [Steps])
+      -> [Message]
+    {
       let base: [Attribute] =
-        hook.map { [Attribute(4, [number(1, $0.rawValue), number(2, priority)]), Attribute(7, text: "filter")] } ?? []
+        hook.map { [Attribute(4, [number(1, $0.rawValue), number(2, priority)]), Attribute(7, text: type)] } ?? []
       let start: [Message] = [
         (3, NLM_F_CREATE, [Attribute(1, text: name), Attribute(3, text: chain)] + base), (8, 0, naming(chain)),
       ]

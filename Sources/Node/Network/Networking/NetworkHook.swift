@@ -32,6 +32,7 @@ package final class NetworkHook: AllocationHook {
     let isNew: Bool = network == nil
     network = try await networks.attach(request, mode: block.mode)
     try await networks.limitConnections(of: network, to: context.plan.namespace.trafficLimits)
+    try await networks.preparePrivateServices(of: context.plan, in: network)
     if isNew { context.reportSharedPorts(of: network, to: context.plan.group.tasks.map(\.name)) }
   }
 

@@ -28,6 +28,8 @@ package struct ResolverFiles {
   var isInGroup: Bool = false
   /// The `extra_hosts` of the group's `sidecar_task` blocks.
   var sidecarHosts: [String] = []
+  /// The group's `localNames`, for a task in its namespace.
+  var localNames: [String: String] = [:]
 
   var extraHosts: [String] { request.extraHosts + (isInGroup ? sidecarHosts : []) }
 
@@ -44,7 +46,7 @@ package struct ResolverFiles {
   /// The text of `/etc/hosts`; nil when the one in the task's root will do.
   /// - Parameter host: reads the host's file.
   func hosts(host: () -> String) throws(ClientError) -> String? {
-    guard request.hasImageRoot || hostname != nil || !extraHosts.isEmpty else { return nil }
+    guard request.hasImageRoot || hostname != nil || !extraHosts.isEmpty || !localNames.isEmpty else { return nil }
     var lines: [String] = []
     if let hostname {
       guard NetworkResource.isHostname(hostname) else {
@@ -58,10 +60,21 @@ package struct ResolverFiles {
       lines += (addresses.isEmpty ? ["127.0.1.1"] : addresses).map { "\($0)\t\(names)" }
     }
     for entry in extraHosts { lines.append(try line(ofExtraHost: entry)) }
+    lines += localLines(after: lines)
     let own = lines.map { $0 + "\n" }.joined()
     // The task's own lines come first, because the first match wins.
     if isOnHost || !request.hasImageRoot { return own + host() }
     return "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n" + own
+  }
+
+  /// The lines of the `localNames` that the job has not given another address.
+  private func localLines(after lines: [String]) -> [String] {
+    let taken: Set<String> = Set(
+      lines.flatMap { $0.lowercased().split(whereSeparator: \.isWhitespace).map(String.init) })
+    return localNames.filter { !taken.contains($0.key) && $0.key != "localhost" }.sorted(by: <).map { name, address in
+      // The first name of the first line is the answer to a reverse lookup, by which databases grant access.
+      address == "127.0.0.1" ? "\(address)\tlocalhost \(name)" : "\(address)\t\(name)"
+    }
   }
 
   private func line(ofExtraHost entry: String) throws(ClientError) -> String {

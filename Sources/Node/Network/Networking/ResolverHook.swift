@@ -85,6 +85,7 @@ package final class ResolverHook: TaskHook {
     files.isOnHost = own.networkOwner == .host
     files.shortID = String(context.id.description.prefix(8))
     files.isInGroup = own.networkOwner == .group
+    if files.isInGroup, files.network != nil { files.localNames = context.plan.group.localNames }
     let sidecarHosts: [String] = context.plan.group.services
       .flatMap { $0.connect?.sidecarTask?.config["extra_hosts"]?.arrayValue ?? [] }.compactMap(\.stringValue)
     if !sidecarHosts.isEmpty { files.sidecarHosts = context.interpolation(for: task)(sidecarHosts) }

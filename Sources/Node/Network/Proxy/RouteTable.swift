@@ -62,7 +62,7 @@ struct RouteTable {
     }
     for upstream in configuration.upstreams {
       let route: Route = route(.upstream, upstream.service, at: upstream.place, to: upstream.instances)
-      route.credentials = credentials[configuration.service]
+      route.credentials = credentials[configuration.caller(of: upstream)]
       route.transport = .mesh(
         serverName: route.credentials?.identity?.serverName(of: upstream.service, in: upstream.datacenter) ?? "")
       (route.connectNanoseconds, route.maxConnections) = (upstream.connectTimeout.count, upstream.maxConnections)
@@ -88,7 +88,7 @@ struct RouteTable {
     }
     let shown: [String] =
       (configuration.inbound?.services.map(\.name) ?? [])
-      + (configuration.upstreams.isEmpty ? [] : [configuration.service])
+      + configuration.upstreams.map(configuration.caller)
     for service in shown where configuration.certificates[service] == nil {
       throw ProxyError("there is no certificate for the service \"\(service)\"")
     }

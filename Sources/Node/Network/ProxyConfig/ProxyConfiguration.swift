@@ -9,7 +9,7 @@ public struct ProxyConfiguration: Record {
   public var service: String = ""
   /// Whom it trusts.
   public var roots: MeshRoots = MeshRoots()
-  /// By service: its own, and those that a terminating gateway stands in for.
+  /// By service: its own, those that a terminating gateway stands in for, and the callers of its upstreams.
   public var certificates: [String: MeshCertificate] = [:]
   /// Where the mesh reaches it; nil for an ingress gateway.
   public var inbound: ProxyInbound?
@@ -26,6 +26,9 @@ public struct ProxyConfiguration: Record {
 
   /// Every field at its default.
   public init() {}
+
+  /// The service whose certificate it shows to an upstream.
+  public func caller(of upstream: ProxyUpstream) -> String { upstream.caller.isEmpty ? service : upstream.caller }
 
   /// Its name in the task's secrets directory.
   public static let fileName: String = "proxy.json"
@@ -132,6 +135,8 @@ public struct ProxyUpstream: Record {
   public var servesTLS: Bool = false
   /// How many connections may be open; 0 for any number.
   public var maxConnections: Int = 0
+  /// The service whose certificate the proxy shows to this one; empty for its own.
+  public var caller: String = ""
 
   /// Every field at its default.
   public init() {}
@@ -147,6 +152,7 @@ public struct ProxyUpstream: Record {
     v.field(7, "ConnectTimeout", &connectTimeout)
     v.field(8, "ServesTLS", &servesTLS)
     v.field(9, "MaxConnections", &maxConnections)
+    v.field(225, "Caller", &caller, .omitEmpty)
   }
 }
 

@@ -3,6 +3,8 @@ internal import Codec
 internal import Lifecycle
 internal import Log
 internal import Model
+internal import Net
+internal import Netlink
 package import Workload
 
 extension ServiceProbe {
@@ -19,6 +21,8 @@ extension ServiceProbe {
           outcome = await hook {
             await $1.runScriptCheck(command, in: task, timeout: .nanoseconds(check.timeout.count))
           }
+        } else if let path = check.namespacePath {
+          outcome = await ask(check, guardedBy: .loopback(ofNamespace: path))
         } else {
           guard let dialGuard = await hook({ $1.dialGuard(for: .check) }) else { return }
           outcome = await ask(check, guardedBy: dialGuard)
@@ -34,6 +38,16 @@ extension ServiceProbe {
         next = max(next + .nanoseconds(check.interval.count), .now)
       } while await sleep(for: ContinuousClock.now.duration(to: next))
     }
+  }
+}
+
+extension DialGuard {
+  /// Connects inside an allocation's network namespace, and follows no redirection out of it.
+  fileprivate static func loopback(ofNamespace path: String) -> DialGuard {
+    DialGuard(
+      { _, address in address?.isLoopback == false ? "a private service's check stays in its allocation" : nil },
+      // If the namespace has gone, no socket is opened and the check fails.
+      network: { open in try? NetworkNamespace(path: path).run(open) })
   }
 }
 

@@ -43,6 +43,8 @@ package struct PlannedCheck: Sendable, Equatable {
   package var kind = Kind.tcp
   package var address = ""
   package var port = 0
+  /// The network namespace from which it is asked; nil for the host's.
+  var namespacePath: String?
   /// The name that a check with TLS sends as SNI and expects in the certificate; nil for the address.
   package var tlsServerName: String?
   package var interval = Nanoseconds.seconds(10)
@@ -95,7 +97,7 @@ package struct ServicePlanner {
   /// None before the allocation's network is set up, because addresses and variables depend on it.
   package var services: [PlannedService] {
     if plan.group.networks.first?.hasOwnNamespace == true && networks[""] == nil { return [] }
-    return plan.group.services.map { planned($0, of: nil) }
+    return plan.group.services.filter { !$0.isCallerOnly }.map { planned($0, of: nil) }
       + plan.group.tasks.flatMap { task in task.services.map { planned($0, of: task) } }
   }
 
@@ -128,7 +130,7 @@ package struct ServicePlanner {
     }
     let isAdvertised: Bool =
       ["", "auto"].contains(service.addressMode) && task.flatMap { networks[$0.name] }?.isAdvertised == true
-    let serviceMode: String = isAdvertised ? "driver" : service.addressMode
+    let serviceMode: String = service.isPrivate ? "alloc" : isAdvertised ? "driver" : service.addressMode
     guard let place = place(of: planned.offered.portLabel, serviceMode, address: text(service.address), task)
     else {
       planned.problem = "service \"\(planned.offered.name)\": the group has no port \"\(planned.offered.portLabel)\""
@@ -143,6 +145,11 @@ package struct ServicePlanner {
       let mode = check.addressMode.isEmpty && Int(label) != nil ? serviceMode : check.addressMode
       let place = self.place(of: label, mode, address: address, task) ?? (address: "", port: 0)
       var result = self.planned(check, number, of: planned, service, at: place, task, text)
+      // A private port is closed to the host too, so its check comes from where the proxy's calls come from.
+      if service.isPrivate, Int(label) != nil {
+        result.address = "127.0.0.1"
+        result.namespacePath = networks[""]?.namespacePath ?? ""
+      }
       if place.port == 0, check.type != "script" { result.kind = .invalid("there is no port \"\(label)\" to check") }
       planned.checks.append(result)
     }

@@ -83,7 +83,7 @@ package struct ServiceProbe: Sendable {
         problem = refusal
         continue
       }
-      let channel = GRPCChannel(.tcp(host: address.host, port: check.port), tls: tls)
+      let channel = GRPCChannel(.tcp(host: address.host, port: check.port, origin: dialGuard), tls: tls)
       defer { channel.close() }
       do throws(GRPCStatus) {
         let isServing = try await channel.isServing(

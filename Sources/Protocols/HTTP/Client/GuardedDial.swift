@@ -42,7 +42,8 @@ final class GuardedDial {
       return -1
     }
     // SOCK_CLOEXEC has the same value, but which C module declares it depends on the build.
-    return socket(
-      address.pointee.family, address.pointee.socktype | O_CLOEXEC, address.pointee.protocol)
+    return dialGuard.inNetwork {
+      socket(address.pointee.family, address.pointee.socktype | O_CLOEXEC, address.pointee.protocol)
+    } ?? -1
   }
 }

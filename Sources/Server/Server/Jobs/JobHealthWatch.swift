@@ -48,6 +48,8 @@ final class JobHealthWatch: Sendable {
     let health: JobHealth
     /// The periodic job whose health follows this one's.
     let parent: JobKey?
+    /// The private services that it offers, which the health of their users follows.
+    let offers: Set<String>
   }
 
   private let contents: Mutex<Contents> = Mutex(Contents())
@@ -136,12 +138,20 @@ final class JobHealthWatch: Sendable {
       let key: JobKey = keys[next]
       next += 1
       let new: Known? = state.job(key).map { job in
-        Known(health: JobHealth(of: job, in: state, waits: waits), parent: job.spec.value.parentKey)
+        Known(
+          health: JobHealth(of: job, in: state, waits: waits), parent: job.spec.value.parentKey,
+          offers: job.offeredPrivateNames)
       }
       let old: Known? = contents.withLock { contents in
         if new?.health.dependsOnOthers == true { contents.waiting.insert(key) } else { contents.waiting.remove(key) }
         defer { contents.known[key] = new }
         return contents.known[key]
+      }
+      let changedOffers: Set<String> = (old?.offers ?? []).symmetricDifference(new?.offers ?? [])
+      if !isAll, !changedOffers.isEmpty {
+        keys += state.jobs(inNamespace: key.namespace).filter {
+          !$0.spec.value.usedNames.isDisjoint(with: changedOffers)
+        }.map(\.key)
       }
       guard old?.health != new?.health else { continue }
 

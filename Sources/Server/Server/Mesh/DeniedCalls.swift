@@ -23,6 +23,9 @@ extension JobAdmission {
   /// Nil if the call is allowed, and for names that only a node can complete.
   private func commandThatAllows(_ source: String, toCall destination: String, _ state: StateReader) -> String? {
     guard ServiceIdentity.isValidName(source), ServiceIdentity.isValidName(destination) else { return nil }
+    // `uses` has allowed it.
+    if PrivateName(parsing: destination) != nil { return nil }
+
     let matching: [Intention] = [source, Intention.wildcard].flatMap { caller in
       [destination, Intention.wildcard].compactMap { state.intention(from: caller, to: $0) }
     }
@@ -31,12 +34,5 @@ extension JobAdmission {
     if decision.isAllowed { return nil }
     let replaces: Bool = state.intention(from: source, to: destination) != nil
     return "serai intention create \(replaces ? "-replace " : "")\(source) \(destination)"
-  }
-}
-
-extension Service {
-  /// The names of the services that its proxy calls.
-  fileprivate var callees: [String] {
-    upstreams.map(\.destinationName) + (connect?.gateway?.ingress?.listeners ?? []).flatMap { $0.services.map(\.name) }
   }
 }

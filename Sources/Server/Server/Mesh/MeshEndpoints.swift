@@ -92,7 +92,8 @@ public struct MeshEndpoints: Subsystem {
 }
 
 extension StoredAllocation {
-  /// The names that it may have certificates for: its services in the mesh, and those behind its terminating gateways.
+  /// The names that it may have certificates for: its services in the mesh, those behind its terminating gateways, and
+  /// the callers of what it uses.
   fileprivate func meshRoles(datacenter: String) -> [Name: MeshRole] {
     guard let group else { return [:] }
     let values: [String: String] = [
@@ -101,12 +102,18 @@ extension StoredAllocation {
     ]
     var roles: [Name: MeshRole] = [:]
     for var service in group.services {
-      guard let role = service.meshRole else { continue }
+      guard let role = service.meshRole, !service.isPrivate else { continue }
       for name in [service.name] + service.linkedServices {
         service.name = name
         roles[Name(job.value.claimedName(of: service, in: group, nil, others: values))] = role
       }
     }
+
+    // Variables can spell any name, so private names follow from `private` and `uses` alone.
+    roles = roles.filter { PrivateName(parsing: $0.key.text) == nil }
+    let offered = group.services.compactMap(\.privateName).map { PrivateName($0, in: jobKey.namespace).description }
+    let used = group.uses.map { PrivateName($0, in: jobKey.namespace).caller }
+    for name in offered + used { roles[Name(name)] = .sidecar }
     return roles
   }
 }

@@ -41,7 +41,7 @@ extension JobValidator {
       }
       if let sidecar = connect.sidecarService {
         $0.require(
-          group.networks.count == 1 && group.networks[0].hasOwnNamespace,
+          service.isPrivate || group.networks.count == 1 && group.networks[0].hasOwnNamespace,
           "a sidecar needs one network block with mode \"bridge\" or a CNI network; add it to the group")
         if let proxy = sidecar.proxy { $0.within("proxy") { $0.validateProxy(proxy, in: group) } }
       }
@@ -55,7 +55,7 @@ extension JobValidator {
   private mutating func validateMeshCheck(_ check: ServiceCheck, of service: Service, in group: TaskGroup) {
     let hasSidecar = service.meshRole == .sidecar
     require(
-      !hasSidecar || check.type != "tcp",
+      !hasSidecar || service.isPrivate || check.type != "tcp",
       "a tcp check is not valid for a service with a sidecar; use an http or grpc check with expose, or a script")
     guard check.expose else { return }
     guard hasSidecar else { return fail("expose needs a sidecar_service; add one, or remove expose") }

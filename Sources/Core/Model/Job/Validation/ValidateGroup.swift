@@ -47,6 +47,7 @@ extension JobValidator {
     validateVolumes(group)
     validateServices(group.services, in: group, task: nil)
     validateMesh(group)
+    validatePrivateServices(group)
     for task in group.tasks { within("task", task.name) { $0.validateTask(task, in: group) } }
   }
 

@@ -6,11 +6,13 @@ extension JobValidator {
     for name in repeated(services.map { "\($0.name) on port \($0.portLabel)" }) {
       fail("there are several services \(name); give each a name of its own")
     }
-    for service in services { within("service", service.name) { $0.validateService(service, in: group, task: task) } }
+    for service in services where task != nil || !service.isCallerOnly {
+      within("service", service.privateName ?? service.name) { $0.validateService(service, in: group, task: task) }
+    }
   }
 
   private mutating func validateService(_ service: Service, in group: TaskGroup, task: JobTask?) {
-    validateServiceName(service.name)
+    if service.isPrivate { validatePrivate(service, task: task) } else { validateServiceName(service.name) }
     oneOf("provider", service.provider, ["consul", "nomad"])
     oneOf("address_mode", service.addressMode, ["auto", "driver", "host", "alloc", "alloc_ipv6", "auto_advertise"])
     oneOf("on_update", service.onUpdate, ["require_healthy", "ignore_warnings", "ignore"])
@@ -33,7 +35,9 @@ extension JobValidator {
 
   /// What the documentation gives to Consul's services alone.
   private mutating func validateNomadService(_ service: Service, in group: TaskGroup) {
-    require(service.connect == nil, "provider \"nomad\" has no service mesh; remove connect or use \"consul\"")
+    require(
+      service.connect == nil,
+      "provider \"nomad\" has no service mesh; remove \(service.isPrivate ? "private" : "connect") or use \"consul\"")
     forConsulAlone([("identity", service.identity != nil)])
     tolerate {
       $0.forConsulAlone([

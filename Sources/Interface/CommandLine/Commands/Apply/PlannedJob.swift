@@ -128,7 +128,7 @@ struct PlannedJob {
     return try invocation.client.put("/v1/jobs", body: request)
   }
 
-  /// Each job after those that its `dependency` blocks name, and otherwise in the given order.
+  /// Each job after those that its `dependency` blocks name and those whose services it uses, and otherwise in the given order.
   static func inDependencyOrder(_ jobs: [PlannedJob]) throws(CommandFailure) -> [PlannedJob] {
     var ordered: [PlannedJob] = []
     var waiting: [PlannedJob] = jobs
@@ -139,8 +139,14 @@ struct PlannedJob {
         let paths: String = waiting.map(\.entry.path).joined(separator: ", ")
         throw CommandFailure("The dependency blocks of these jobs wait for each other: \(paths)")
       }
-      ordered += waiting.filter(isReady)
-      waiting.removeAll(where: isReady)
+
+      // Jobs may use each other's services, and then go together.
+      let ready: [PlannedJob] = waiting.filter(isReady)
+      let served: [PlannedJob] = ready.filter { user in !waiting.contains { user.job.usesService(of: $0.job) } }
+      let next: [PlannedJob] = served.isEmpty ? ready : served
+      let taken: Set<JobIdentity> = Set(next.map(\.job.identity))
+      ordered += next
+      waiting.removeAll { taken.contains($0.job.identity) }
     }
     return ordered
   }
@@ -150,6 +156,11 @@ extension Job {
   var csiPluginIDs: [String] { taskGroups.flatMap(\.tasks).compactMap { $0.csiPluginConfig?.id } }
 
   var prerequisites: [JobIdentity] { namedJobs.map { JobIdentity(identity.namespace, $0.name) } }
+
+  /// Whether one of its groups uses a private service of another job.
+  fileprivate func usesService(of other: Job) -> Bool {
+    other.identity.namespace == identity.namespace && other.id != id && !usedNames.isDisjoint(with: other.privateNames)
+  }
 
   /// Whether a `dependency` block asks for the other job to have ended.
   func awaitsEnd(of other: JobIdentity) -> Bool {

@@ -131,6 +131,7 @@ package actor NodeFeatures {
     node.attributes[WorkloadIdentity.nodeAttribute] = "true"
     node.attributes[Namespace.strictAttribute] = "true"
     node.attributes[TrafficLimits.attribute] = "true"
+    node.attributes[PrivateUpstreams.nodeAttribute] = mesh == nil ? nil : "true"
     node.attributes.merge(vaults.attributes) { _, new in new }
     await networks.describe(&node)
     // By these, jobs name their node and datacenter to Consul.

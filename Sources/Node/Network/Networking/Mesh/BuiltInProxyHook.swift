@@ -230,7 +230,11 @@ package final class BuiltInProxyHook: TaskHook {
   private static func waitForProxies(in context: isolated any HookContext) async {
     let deadline: ContinuousClock.Instant = .now + startLimit
     for proxy in context.plan.group.tasks where proxy.isBuiltInProxy && proxy.meshRole == .sidecar {
-      while context.machine.serves(proxy.name), .now < deadline, await report(of: proxy.name, context) == nil {
+      // A prestart task is set up at the same time as the proxy.
+      func isComing() -> Bool {
+        [.settingUp, .starting, .running].contains(context.machine.members[proxy.name]?.machine.phase)
+      }
+      while isComing(), .now < deadline, await report(of: proxy.name, context) == nil {
         // The proxy reports in a file, which has to be polled.
         guard await sleep(for: pollingInterval) else { return }
       }

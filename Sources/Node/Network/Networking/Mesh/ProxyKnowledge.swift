@@ -32,9 +32,11 @@ struct ProxyKnowledge: Sendable, Equatable {
 
   static func questions(of plan: ProxyPlan) -> Set<Question> {
     var questions: Set<Question> = [.roots]
-    if plan.role != .terminating { questions.insert(.certificate(plan.configuration.service)) }
+    questions.formUnion(plan.configuration.upstreams.map { .certificate(plan.configuration.caller(of: $0)) })
     for service in plan.configuration.inbound?.services ?? [] {
-      questions.formUnion([.certificate(service.name), .intentions(service.name)])
+      questions.insert(.certificate(service.name))
+      // The plan says who may call a private service.
+      if PrivateName(parsing: service.name) == nil { questions.insert(.intentions(service.name)) }
       if plan.role == .terminating { questions.insert(.externalInstances(service.name)) }
     }
     return questions.union(plan.configuration.upstreams.map(question))
@@ -54,6 +56,7 @@ struct ProxyKnowledge: Sendable, Equatable {
       configuration.certificates[service] = certificate
     }
     for (index, service) in (configuration.inbound?.services ?? []).enumerated() {
+      if PrivateName(parsing: service.name) != nil { continue }
       guard let known = intentions[service.name] else { return nil }
       configuration.inbound?.services[index].intentions = known
       if plan.role == .terminating {

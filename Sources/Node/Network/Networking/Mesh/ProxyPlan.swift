@@ -77,7 +77,7 @@ struct ProxyPlan: Sendable, Equatable {
     let local: String =
       proxy.localServiceAddress.isEmpty ? Self.loopback : Self.numeric(text(proxy.localServiceAddress))
     var (inbound, own): (ProxyInbound, ProxyService) = (ProxyInbound(), ProxyService())
-    inbound.address = try places.listener(service.meshPortLabel ?? "")
+    inbound.address = try service.meshPortLabel.map(places.listener) ?? MeshAddress()
     inbound.address.host = options["bind_address"]?.stringValue ?? inbound.address.host
     inbound.address.port = Self.number(options["bind_port"]) ?? inbound.address.port
     inbound.connectTimeout = Self.milliseconds(options["local_connect_timeout_ms"]) ?? inbound.connectTimeout
@@ -87,11 +87,15 @@ struct ProxyPlan: Sendable, Equatable {
       let port: Int = proxy.localServicePort > 0 ? proxy.localServicePort : try places.listener(service.portLabel).port
       own.targets = [MeshAddress(local, port)]
     }
+    if let name = PrivateName(parsing: own.name) {
+      own.intentions.rules = [MeshRule(namespace: "*", source: name.caller, allows: true)]
+    }
     inbound.services = [own]
-    configuration.inbound = inbound
+    configuration.inbound = service.isCallerOnly ? nil : inbound
     for given in proxy.upstreams {
       var upstream = ProxyUpstream()
       (upstream.service, upstream.datacenter) = (text(given.destinationName), text(given.datacenter))
+      if service.isPrivate { upstream.caller = PrivateName(parsing: upstream.service)?.caller ?? "" }
       let host: String = given.localBindAddress.isEmpty ? Self.loopback : Self.numeric(text(given.localBindAddress))
       (upstream.address, upstream.socketPath) = (
         MeshAddress(host, given.localBindPort), text(given.localBindSocketPath)
