@@ -38,6 +38,7 @@ extension StateReader {
 
   /// The same for a service and for those whose calls it accepts. A job does not choose its sidecar's name, so no glob takes that away.
   public func isClosed(_ service: OfferedService, to namespace: String) -> Bool {
+    if listedNames.isEmpty, service.meshServices.isEmpty, PrivateName(parsing: service.name) == nil { return false }
     let isSidecar: Bool = service.meshServices.contains { $0 + MeshEndpoint.sidecarSuffix == service.name }
     return ((isSidecar ? [] : [service.name]) + service.meshServices).contains { isClosed($0, to: namespace) }
   }

@@ -22,7 +22,7 @@ extension ServiceProbe {
             await $1.runScriptCheck(command, in: task, timeout: .nanoseconds(check.timeout.count))
           }
         } else if let path = check.namespacePath {
-          outcome = await ask(check, guardedBy: .loopback(ofNamespace: path))
+          outcome = await ask(check, guardedBy: .confined(to: check.address, inNamespace: path))
         } else {
           guard let dialGuard = await hook({ $1.dialGuard(for: .check) }) else { return }
           outcome = await ask(check, guardedBy: dialGuard)
@@ -43,9 +43,12 @@ extension ServiceProbe {
 
 extension DialGuard {
   /// Connects inside an allocation's network namespace, and follows no redirection out of it.
-  fileprivate static func loopback(ofNamespace path: String) -> DialGuard {
+  fileprivate static func confined(to own: String, inNamespace path: String) -> DialGuard {
     DialGuard(
-      { _, address in address?.isLoopback == false ? "a private service's check stays in its allocation" : nil },
+      { _, address in
+        guard let address, !address.isLoopback, address != IPAddress(own) else { return nil }
+        return "a private service's check stays in its allocation"
+      },
       // If the namespace has gone, no socket is opened and the check fails.
       network: { open in try? NetworkNamespace(path: path).run(open) })
   }

@@ -147,7 +147,7 @@ package struct ServicePlanner {
       var result = self.planned(check, number, of: planned, service, at: place, task, text)
       // A private port is closed to the host too, so its check comes from where the proxy's calls come from.
       if service.isPrivate, Int(label) != nil {
-        result.address = "127.0.0.1"
+        result.address = networks[""]?.address ?? ""
         result.namespacePath = networks[""]?.namespacePath ?? ""
       }
       if place.port == 0, check.type != "script" { result.kind = .invalid("there is no port \"\(label)\" to check") }

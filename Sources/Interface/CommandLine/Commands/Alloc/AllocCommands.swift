@@ -415,11 +415,13 @@ func chosenTask(_ allocation: Allocation, _ name: String?) throws(CommandFailure
     }
     return name
   }
-  guard tasks.count == 1 else {
+  // A job with `uses` or a private service has not asked for the proxy's task.
+  let own = tasks.filter { PrivateName(parsing: $0) == nil }
+  guard own.count == 1 else {
     throw CommandFailure(
       "Allocation \"\(allocation.id.short)\" has several tasks, name one of them: \(tasks.joined(separator: ", "))")
   }
-  return tasks[0]
+  return own[0]
 }
 
 let allocFS = Command(

@@ -56,7 +56,9 @@ private func printOutput(
 ) throws -> () -> Void {
   let isOneTask: Bool =
     job.type == .batch && job.taskGroups.count == 1
-    && job.taskGroups.allSatisfy { $0.tasks.count == 1 && ($0.count ?? 1) == 1 }
+    && job.taskGroups.allSatisfy {
+      $0.tasks.count { PrivateName(parsing: $0.name) == nil } == 1 && ($0.count ?? 1) == 1
+    }
   let selection = try JobLogSelection(job, id: job.id, namespace: job.namespace ?? "default", invocation)
   let follower: JobLogFollower = JobLogFollower(selection, invocation.replacing(["no-prefix": "\(isOneTask)"]))
   let thread: JoinableThread = try JoinableThread(stackBytes: 1 << 20) {

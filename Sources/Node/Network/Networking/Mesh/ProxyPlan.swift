@@ -74,8 +74,10 @@ struct ProxyPlan: Sendable, Equatable {
     of service: Service, _ proxy: ConsulProxy, _ options: JSONObject, _ places: Places
   ) throws(ClientError) {
     let text: Interpolation = places.text
+    // Many databases ask a caller from 127.0.0.1 for no password. A private port is closed to others on every address.
+    let standard: String = service.isPrivate ? places.network?.address ?? Self.loopback : Self.loopback
     let local: String =
-      proxy.localServiceAddress.isEmpty ? Self.loopback : Self.numeric(text(proxy.localServiceAddress))
+      proxy.localServiceAddress.isEmpty ? standard : Self.numeric(text(proxy.localServiceAddress))
     var (inbound, own): (ProxyInbound, ProxyService) = (ProxyInbound(), ProxyService())
     inbound.address = try service.meshPortLabel.map(places.listener) ?? MeshAddress()
     inbound.address.host = options["bind_address"]?.stringValue ?? inbound.address.host

@@ -104,9 +104,7 @@ extension HookContext {
     }
 
     guard let inside = IPAddress(network.address) else { return nil }
-    if asked == inside || check.namespacePath != nil {
-      return CheckTarget(address: asked, port: check.port, isHostNetwork: false)
-    }
+    if asked == inside { return CheckTarget(address: inside, port: check.port, isHostNetwork: false) }
     guard let port else { return nil }
 
     var target: CheckTarget = .init(address: inside, port: network.containerPort(of: port), label: port.label)
