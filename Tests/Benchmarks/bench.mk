@@ -142,6 +142,10 @@ bench.proxy.about = the mesh's proxy beside `consul connect proxy`
 bench.proxy.needs = packages-agents $(BENCH_RELEASE) $(BUILD)/consul
 bench.proxy.run = unshare --net Tests/Benchmarks/proxy.py $(BENCH_PROGRAMS) --consul $(BUILD)/consul/usr/bin/consul
 
+bench.private.about = what a private service adds to a round trip and to an allocation's memory
+bench.private.needs = packages-agents $(BENCH_RELEASE)
+bench.private.run = Tests/Benchmarks/private.py $(BENCH_PROGRAMS)
+
 # --- Containers
 
 bench.docker.about = container starts and memory beside Nomad with Docker

@@ -1,4 +1,4 @@
-// Both ends of the traffic of proxy.py, on 127.0.0.1.
+// Both ends of the traffic of proxy.py and private.py, on the address in $PEER or else 127.0.0.1.
 //   proxy_load serve PORT              echoes messages and discards streams
 //   proxy_load stream PORT SECONDS     prints the bytes per second of one connection
 //   proxy_load echo PORT SECONDS       prints the microseconds of each round trip of 64 bytes on one connection
@@ -92,7 +92,7 @@ static void round_trips(double seconds, int reconnects) {
 int main(int count, char **arguments) {
   if (count < 3) return 2;
   address.sin_family = AF_INET;
-  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  address.sin_addr.s_addr = getenv("PEER") ? inet_addr(getenv("PEER")) : htonl(INADDR_LOOPBACK);
   address.sin_port = htons((uint16_t)atoi(arguments[2]));
   if (strcmp(arguments[1], "serve") == 0) serve();
   if (count < 4) return 2;

@@ -99,11 +99,9 @@ struct TutorialTests {
         "\(Files.parent(of: traefik))" = "/usr/local/bin"
       }
       """
-    let copyExamples = "cp \(Programs.packageFolder)/docs/examples/traefik.*.hcl ."
 
     try await Scratch.with { scratch in
-      try await follow(
-        SpecialPage.webApplication.rawValue, in: scratch, clientSettings: settings, setUp: [copyExamples])
+      try await follow(SpecialPage.webApplication.rawValue, in: scratch, clientSettings: settings)
     }
   }
 

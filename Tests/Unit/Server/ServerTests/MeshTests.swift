@@ -59,6 +59,50 @@ private let exposed =
     #expect(admitted(job) == job)
   }
 
+  @Test func aPrivateServiceAndUsesShareOneSidecar() throws {
+    let check = "check {; type = \"tcp\"; interval = \"1s\"; timeout = \"1s\"; }"
+    let job = admitted(try meshJob("port = 80; private = true; \(check)", network: "uses = [\"db\", \"Cache\"]"))
+    let group = job.taskGroups[0]
+
+    #expect(job.validate() == [] && job.warnings() == [])
+    #expect(
+      group.tasks.map(\.name) == ["t", "connect-proxy-api.default.private"] && group.networks[0].mode == "bridge")
+    let upstreams = group.services[0].upstreams.map { "\($0.destinationName) \($0.localBindAddress)" }
+    #expect(upstreams == ["cache.default.private 127.77.0.1", "db.default.private 127.77.0.2"])
+    #expect(group.localNames == ["api": "127.0.0.1", "cache": "127.77.0.1", "db": "127.77.0.2"])
+    #expect(job.claimedNames(meshOnly: false).isEmpty)
+    #expect(admitted(try JSON.decode(Job.self, from: JSON.encode(job))) == job)
+    #expect(LogEntry.jobRegistration(JobRegistration.with { $0.job = job }).format == 7)
+  }
+
+  @Test func theShorthandOfAStoredJobDecides() throws {
+    var stored = admitted(try meshJob("", network: "uses = [\"db\"]"))
+    #expect(stored.validate() == [] && stored.taskGroups[0].networks[0].dynamicPorts.isEmpty)
+    #expect(admitted(stored) == stored)
+
+    stored.namespace = "other"
+    let moved = admitted(stored).taskGroups[0]
+    #expect(moved.services.flatMap(\.callees) == ["db.other.private"] && moved.tasks.count == 2)
+
+    stored.taskGroups[0].uses = []
+    let withdrawn = admitted(stored).taskGroups[0]
+    #expect(withdrawn.services.map(\.name) == ["api"] && withdrawn.tasks.count == 1 && withdrawn.constraints.isEmpty)
+  }
+
+  @Test(arguments: [
+    ("private = true", "", "needs the number"), ("", "uses = [\"db.other\"]", "uses has \"db.other\""),
+    ("port = 80; private = true", "network { mode = \"host\" }", "a network of the group's own"),
+    ("port = 80; private = true; provider = \"nomad\"", "", "remove private"),
+    (
+      "connect {; sidecar_service {; proxy {; upstreams { destination_name = \"db.other.private\" }; }; }; }", "",
+      "reserved for a private service"
+    ),
+  ])
+  func aMistakeWithPrivateServicesIsNamed(service: String, group: String, problem: String) throws {
+    let problems = admitted(try meshJob(service, network: group)).validate()
+    #expect(problems.contains { $0.problem.contains(problem) }, "\(problems)")
+  }
+
   @Test func pathsInTheFieldsOfOlderClientsAreExposed() throws {
     var job = try meshJob(sidecar)
     var (proxy, old, path) = (ConsulProxy(), ConsulExposeConfig(), ConsulExposePath())
@@ -137,6 +181,52 @@ private let exposed =
     (request.nodeID, request.secretID, request.allocationID) = (node.id, node.secret, allocation)
     (request.service, request.publicKey) = (service, String(decoding: try key ?? KeyPair().publicKey, as: UTF8.self))
     return try await node.call(ClientRPC.signMeshCertificate, request, SignedMeshCertificate.self)
+  }
+
+  @Test func privateNamesAreCertifiedOnlyForPrivateAndUses() async throws {
+    let server = try await server()
+    let node = try await FakeNode(server, "one") {
+      $0.attributes["driver.connect"] = "1"
+      $0.attributes[PrivateUpstreams.nodeAttribute] = "true"
+      let address = NodeNetworkAddress.with { ($0.family, $0.alias, $0.address) = ("ipv4", "default", "10.0.0.1") }
+      $0.nodeResources?.nodeNetworks = [
+        NodeNetworkResource.with { ($0.mode, $0.addresses) = ("host", [address]) },
+        NodeNetworkResource.with { $0.mode = "bridge" },
+      ]
+      $0.nodeResources?.memory.memoryMB = 4096
+      $0.drivers["connect"] = $0.drivers["exec"]
+    }
+    // The gateway spells a private name with a variable, which registration does not refuse.
+    let gateway = "connect {; gateway {; terminating {; service { name = \"${NOMAD_META_n}\" }; }; }; }"
+    var job = try meshJob("port = \"80\"; \(gateway)", network: "network {}")
+    job.meta = ["n": "queue.default.private-caller"]
+    try await server.run(job)
+    let ordinary = try #require(server.allocations("shop").first).id
+    let spelled = await #expect(throws: RPCError.self) {
+      try await sign("queue.default.private-caller", ordinary, by: node)
+    }
+    #expect(spelled?.code == .permissionDenied)
+
+    job = try meshJob("port = 80; private = true", network: "uses = [\"db\"]")
+    job.id = "private"
+    try await server.run(job)
+    let allocation = try #require(server.allocations("private").first).id
+    for name in ["api.default.private", "db.default.private-caller"] {
+      #expect(try await !sign(name, allocation, by: node).chain.isEmpty)
+    }
+    for name in ["db.default.private", "db.other.private-caller", "api.default.private-caller", "api"] {
+      let refusal = await #expect(throws: RPCError.self) { try await sign(name, allocation, by: node) }
+      #expect(refusal?.code == .permissionDenied, "\(name)")
+    }
+
+    let state = server.reader
+    #expect(state.isClosed("api.default.private", to: "other") && !state.isClosed("api.default.private", to: "default"))
+    #expect(!state.isMeshNameOpen("api.default.private", to: "Default", enforcesACLs: false))
+    let group = TaskGroup.with { $0.uses = ["api", "db"] }
+    #expect(state.unofferedNames(usedBy: group, in: "default") == ["db"])
+    #expect(state.unofferedNames(usedBy: group, in: "other") == ["api", "db"])
+    await node.close()
+    try await server.remove()
   }
 
   @Test func onlyTheServicesOfANodesOwnLiveAllocationGetCertificates() async throws {

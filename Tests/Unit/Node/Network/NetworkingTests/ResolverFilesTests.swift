@@ -24,6 +24,13 @@ import Testing
     #expect(try ResolverFiles().resolver(host: stub, relay: nil, upstream: []) == nil)
   }
 
+  @Test func localNamesGiveWayToTheJobsOwnEntries() throws {
+    var files = onBridge
+    files.localNames = ["db": "127.77.0.1", "app": "127.0.0.1", "cache": "127.0.0.1"]
+    files.request.extraHosts = ["cache:10.0.0.9"]
+    #expect(try files.hosts { "" } == "10.0.0.9\tcache\n127.0.0.1\tlocalhost app\n127.77.0.1\tdb\n")
+  }
+
   @Test func aDotStandsForNoSearchDomains() {
     var dns: DNSConfig = DNSConfig()
     dns.searches = ["."]

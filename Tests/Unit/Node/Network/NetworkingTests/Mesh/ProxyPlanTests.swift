@@ -21,6 +21,31 @@ struct ProxyPlanTests {
 
   private func sidecar(_ proxy: String) -> String { #"{"SidecarService": {"Proxy": {\#(proxy)}}}"# }
 
+  @Test func aPrivateServiceAdmitsOnlyItsCallersAndAsksForNoIntentions() throws {
+    let connect = sidecar(#""Upstreams": [{"DestinationName": "db.shop.private", "LocalBindPort": 61077}]"#)
+    var network = OwnNetwork()
+    network.status.address = "172.26.64.2"
+    func plan(of name: String) throws -> ProxyPlan {
+      let json = #"{"Name": "\#(name)", "Private": true, "PortLabel": "80", "Connect": \#(connect)}"#
+      let port = TaskEnvironmentInput.Port(
+        label: "connect-proxy-\(name)", hostIP: "10.0.0.1", hostPort: 20002, to: 0, allocationIP: "")
+      return try ProxyPlan(
+        try JSON.decode(Service.self, from: json), as: .sidecar, ports: [port], network: network,
+        Interpolation(values: [:]))
+    }
+
+    let offering = try plan(of: "web.shop.private")
+    #expect(offering.configuration.inbound?.services.flatMap(\.targets).map(\.text) == ["172.26.64.2:80"])
+    let intentions = try #require(offering.configuration.inbound?.services.first?.intentions)
+    #expect(intentions.rules.map(\.source) == ["web.shop.private-caller"] && !intentions.allowsByDefault)
+
+    let calling = try plan(of: "uses.shop.private-caller")
+    let instances = ProxyKnowledge.Question.instances(MeshUpstreamName(service: "db.shop.private", datacenter: ""))
+    let questions: Set<ProxyKnowledge.Question> = [.roots, .certificate("db.shop.private-caller"), instances]
+    #expect(calling.configuration.inbound == nil && ProxyKnowledge.questions(of: calling) == questions)
+    #expect(ProxyKnowledge.questions(of: offering) == questions.union([.certificate("web.shop.private")]))
+  }
+
   @Test func aSidecarHasItsPortsAndOptions() throws {
     let proxy = """
       "Config": {"local_connect_timeout_ms": "250", "envoy_prometheus_bind_addr": ":9102"},
