@@ -41,6 +41,12 @@ final class ConnectionTable: Sendable {
   private let headerTimeout: UInt64
   private let security: ServerSecurity?
   private let makePeer: HTTPPeerMaker?
+  /// A request that is being answered has no deadline, and a quiet stream sends nothing that could fail. So the kernel probes a silent
+  /// peer, and breaks the connection after 90 s without a sign of life.
+  private static let keepAlive: [(level: Int32, name: Int32, value: Int32)] = [
+    (SOL_SOCKET, SO_KEEPALIVE, 1), (Int32(IPPROTO_TCP), TCP_KEEPIDLE, 30), (Int32(IPPROTO_TCP), TCP_KEEPINTVL, 10),
+    (Int32(IPPROTO_TCP), TCP_KEEPCNT, 6),
+  ]
   private static let wakeToken = UInt64.max
   private static let listenToken = UInt64.max - 1
   /// Above the ids of connections.
@@ -261,6 +267,8 @@ final class ConnectionTable: Sendable {
     }
     // Small responses must not wait for the acknowledgement of the one before.
     _ = serai_net_no_delay(descriptor)
+    // A Unix socket refuses these, and its peer cannot vanish unnoticed.
+    for (level, name, value) in Self.keepAlive { _ = serai_net_set_option(descriptor, level, name, value) }
     if !adopt(descriptor, &address) {
       state.withLock { state in
         state.arriving[descriptor] = nil
