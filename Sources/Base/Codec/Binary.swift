@@ -27,6 +27,19 @@ public enum Binary {
     return try decode(type, with: &reader)
   }
 
+  /// The same, where large fields share their memory with equal ones that were decoded before.
+  public static func decode<R: Record>(
+    _ type: R.Type, from bytes: [UInt8], range: Range<Int>, sharing fields: inout SharedFields
+  ) throws(CodecError) -> R {
+    var reader = BinaryReader(bytes, range: range)
+    reader.leastSharedBytes = SharedFields.leastBytes
+    // Moved in and out, or the first new field would copy the whole table.
+    reader.sharedFields = fields
+    fields = SharedFields()
+    defer { fields = reader.sharedFields ?? SharedFields() }
+    return try decode(type, with: &reader)
+  }
+
   /// The same for what another agent asks or answers, within `OutsideNumbers`.
   public static func decode<R: Record>(
     _ type: R.Type, fromPeer bytes: [UInt8], range: Range<Int>? = nil

@@ -12,7 +12,7 @@ public struct BinaryReader: FieldVisitor, Sendable {
   /// The first thing that did not fit; nil as long as all did.
   public private(set) var error: CodecError?
   private let bytes: [UInt8]
-  private var position: Int
+  @usableFromInline var position: Int
   /// Where the current record ends.
   private var limit: Int
   /// The tag of the field at `position`; `Int.max` at the end of the record.
@@ -21,6 +21,10 @@ public struct BinaryReader: FieldVisitor, Sendable {
   private var depth = 0
   /// Whether `OutsideNumbers` applies.
   var boundsNumbers: Bool = false
+  /// Nil unless equal fields are to share their memory.
+  var sharedFields: SharedFields?
+  /// From this size in the encoding, a field is looked for in `sharedFields`.
+  @usableFromInline var leastSharedBytes: Int = .max
 
   /// Reads the record in `range` of `bytes`; a range beyond the end is cut.
   public init(_ bytes: [UInt8], range: Range<Int>) {
@@ -40,11 +44,20 @@ public struct BinaryReader: FieldVisitor, Sendable {
 
   @inlinable @inline(never) mutating func readField<T: FieldValue>(_ tag: Int, _ name: StaticString, _ value: inout T) {
     while self.tag < tag { skipField() }
+    let start: Int = position
+    var end: Int = position
     while self.tag == tag {
       if wire == T.fieldWire { value.readField(from: &self) } else { refuseWire(expecting: T.fieldWire) }
       if error != nil { return failed(in: name) }
+      end = position
       advance()
     }
+    if end - start >= leastSharedBytes { share(&value, readFrom: start..<end) }
+  }
+
+  @usableFromInline mutating func share<T: FieldValue>(_ value: inout T, readFrom range: Range<Int>) {
+    let hash: UInt64 = XXHash64.hash(Array(bytes[range]))
+    sharedFields?.share(&value, encodedWithHash: hash)
   }
 
   @usableFromInline mutating func refuseWire(expecting expected: WireType) {

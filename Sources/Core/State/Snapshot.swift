@@ -5,7 +5,8 @@
 // give equal bytes, which is what `State.digest` is made of.
 //
 // Jobs' versions are items of their own, numbered in their order, since allocations refer to them, also to versions that
-// the job itself has dropped.
+// the job itself has dropped. A launched job is a reference to an earlier version (`DerivedSpecification`). Whatever else is
+// repeated shares its memory again when it is read (`SharedFields`).
 
 public import Codec
 import Model
@@ -17,6 +18,7 @@ enum SnapshotTag: Int, CaseIterable {
   case end = 10
   case metric = 11
   case staged = 13
+  case derivedSpecification = 185
 }
 
 struct SnapshotHeader: Record {
@@ -60,8 +62,10 @@ public struct StateEncoder: Sendable {
   private var sections: [any SnapshotSection]
 
   /// Begins at the header.
-  public init(_ reader: StateReader) {
+  /// - Parameter readersFormat: a log format that all who will read the snapshot know, if that is newer than the state's.
+  public init(_ reader: StateReader, readersFormat: UInt8 = 1) {
     writer.logFormat = reader.logFormat
+    writer.derivesSpecifications = max(reader.logFormat, readersFormat) >= DerivedSpecification.logFormat
     sections = [HeaderSection(reader: reader)]
     for table in Table.stored {
       if table.id == .allocations, let staged = reader.staged { sections.append(StagedSection(staged: staged)) }
@@ -149,9 +153,13 @@ extension StateTable {
   }
 
   static func restore(
-    _ bytes: [UInt8], _ range: Range<Int>, _ shared: SharedValues, into state: inout State
+    _ bytes: [UInt8], _ range: Range<Int>, _ shared: inout SharedValues, into state: inout State
   ) throws(CodecError) {
-    let row = try Self.row(from: try Binary.decode(Item.self, from: bytes, range: range), shared)
+    let item: Item =
+      range.count < SharedValues.leastSharingRowBytes
+      ? try Binary.decode(Item.self, from: bytes, range: range)
+      : try Binary.decode(Item.self, from: bytes, range: range, sharing: &shared.fields)
+    let row = try Self.row(from: item, shared)
     state.reader[keyPath: rows].set(key(of: row), row)
     index(row, in: &state)
   }
@@ -213,7 +221,7 @@ public struct StateDecoder: Sendable {
       throw CodecError(offset: range.lowerBound, problem: "a snapshot without header")
     }
     func decode<Payload: Record>(_ type: Payload.Type) throws(CodecError) -> Payload {
-      try Binary.decode(type, from: bytes, range: range)
+      try Binary.decode(type, from: bytes, range: range, sharing: &shared.fields)
     }
     switch SnapshotTag(rawValue: tag) {
     case .header:
@@ -240,14 +248,22 @@ public struct StateDecoder: Sendable {
       state.reader.restoredAt = header.restoredAt ?? 0
       state.reader.aclBootstrapIndex = header.aclBootstrapIndex
       state.reader.clusterID = header.clusterID ?? .none
-    case .specification: shared.specifications.append(Shared(try decode(Job.self)))
-    case .metric: shared.metrics.append(Shared(try decode(PlacementMetric.self)))
+    case .specification:
+      let job = try decode(Job.self)
+      shared.specifications.append(Shared(job))
+    case .derivedSpecification:
+      let derived = try decode(DerivedSpecification.self)
+      let job: Job = try derived.job(shared)
+      shared.specifications.append(Shared(job))
+    case .metric:
+      let metric = try decode(PlacementMetric.self)
+      shared.metrics.append(Shared(metric))
     case .staged:
       let piece = try decode(RestorePiece.self)
       if piece.number == 0 { state.reader.staged = StagedRestore(id: piece.id) }
       try state.reader.staged?.add(piece.bytes.bytes)
     case .end: sawEnd = true
-    case nil: try Table.stored.first { $0.snapshotTag == tag }?.restore(bytes, range, shared, into: &state)
+    case nil: try Table.stored.first { $0.snapshotTag == tag }?.restore(bytes, range, &shared, into: &state)
     }
   }
 }

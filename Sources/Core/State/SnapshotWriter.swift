@@ -5,11 +5,15 @@ import Model
 struct SnapshotWriter: Sendable {
   /// That of the state which is written.
   var logFormat: UInt8 = 1
+  /// False while a reader may not know `DerivedSpecification`.
+  var derivesSpecifications: Bool = false
   private var current: BinaryWriter = BinaryWriter()
   private var pieceBytes: Int = 0
   /// Complete pieces that have not been taken yet.
   private var ready: [[UInt8]] = []
   private var specifications: [ObjectIdentifier: Int] = [:]
+  /// The versions that launched jobs can refer to, by the hash of their `withoutLaunchFields`.
+  private var bases: [UInt64: (number: Int, specification: Shared<Job>)] = [:]
   private var metrics: [ObjectIdentifier: Int] = [:]
 
   var hasFullPiece: Bool { !ready.isEmpty || current.bytes.count >= pieceBytes }
@@ -48,8 +52,24 @@ struct SnapshotWriter: Sendable {
     if let known = specifications[identity] { return known }
     let number = specifications.count
     specifications[identity] = number
-    write(specification.value, tag: SnapshotTag.specification.rawValue)
+    if let derived = derive(specification, number: number) {
+      write(derived, tag: SnapshotTag.derivedSpecification.rawValue)
+    } else {
+      write(specification.value, tag: SnapshotTag.specification.rawValue)
+    }
     return number
+  }
+
+  /// Nil if the version must be written whole. A base is found by its contents, so that equal states give equal bytes.
+  private mutating func derive(_ specification: Shared<Job>, number: Int) -> DerivedSpecification? {
+    guard derivesSpecifications, let common = specification.value.withoutLaunchFields else { return nil }
+
+    let hash: UInt64 = XXHash64.hash(Binary.encode(common))
+    guard let base = bases[hash], base.specification.value.withoutLaunchFields == common else {
+      bases[hash] = (number, specification)
+      return nil
+    }
+    return DerivedSpecification(specification.value, base: base.specification.value, number: base.number)
   }
 
   /// The number of a metric, from 1, or 0 for none. Writes the metric on first use.
@@ -65,8 +85,12 @@ struct SnapshotWriter: Sendable {
 
 /// The values that rows of a snapshot refer to by the numbers that `SnapshotWriter` gave them.
 struct SharedValues: Sendable {
+  /// Smaller rows are many and rarely repeat each other: to keep their fields in `fields` would cost more memory than it saves.
+  static let leastSharingRowBytes: Int = 2048
+
   var specifications: [Shared<Job>] = []
   var metrics: [Shared<PlacementMetric>] = []
+  var fields: SharedFields = SharedFields()
 
   func specification(_ number: Int) throws(CodecError) -> Shared<Job> {
     guard specifications.indices.contains(number) else {

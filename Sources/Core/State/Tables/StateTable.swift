@@ -41,7 +41,7 @@ protocol StateTable: Sendable {
 
   // No table implements these. As requirements, their defaults are compiled for each table's own types.
   static func section(of reader: StateReader) -> any SnapshotSection
-  static func restore(_ bytes: [UInt8], _ range: Range<Int>, _ shared: SharedValues, into state: inout State)
+  static func restore(_ bytes: [UInt8], _ range: Range<Int>, _ shared: inout SharedValues, into state: inout State)
     throws(CodecError)
 }
 

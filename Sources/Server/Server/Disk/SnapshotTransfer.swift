@@ -17,8 +17,9 @@ extension ServerDisk {
 
   /// Returns the pieces that restore a snapshot's file at `now`, and its key ring if it has one.
   /// - Throws: `ServerError` for a file that is none, or not whole; `ServerError` naming what to do.
-  func pieces(of file: [UInt8], restoredAt now: Timestamp) async throws -> (pieces: [[UInt8]], keyRing: SealedKeyRing?)
-  {
+  func pieces(of file: [UInt8], restoredAt now: Timestamp, logFormat: UInt8) async throws -> (
+    pieces: [[UInt8]], keyRing: SealedKeyRing?
+  ) {
     try await blocking { [copy = TemporaryFile(path(for: "import"))] in
       // A database is none either: SQLite is not given files that come over the network.
       guard let position = SnapshotFormat.position(inHeader: file) else {
@@ -46,7 +47,7 @@ extension ServerDisk {
         throw ServerError(.invalid, "failed to restore the snapshot: \(error)")
       }
 
-      var encoder = StateEncoder(try contents.state.withIndexAdvanced(to: now).reader)
+      var encoder = StateEncoder(try contents.state.withIndexAdvanced(to: now).reader, readersFormat: logFormat)
       var pieces: [[UInt8]] = []
       while let piece = encoder.next() { pieces.append(piece) }
       return (pieces, contents.keyRing)

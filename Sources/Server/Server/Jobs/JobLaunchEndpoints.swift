@@ -41,6 +41,8 @@ extension JobEndpoints {
     try admission.requireRegistration(asManagement: asManagement)
     if let earlier = dispatched(key, token, reader) { return earlier }
     try admission.requireAllowed(priority: request.priority, in: key.namespace)
+    // This raises the log's format, so that snapshots store launches as references also in a cluster that has no node yet.
+    await ensureClusterID()
     let now = now
     let suffix = Identifier.random().short
     let maximumPriority = configuration.jobMaxPriority

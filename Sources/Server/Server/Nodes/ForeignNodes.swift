@@ -17,7 +17,9 @@ extension NodeRPC {
     throw RPCError(
       .conflict, "node \"\(request.node.name)\" has allocations or volumes of another cluster, \(request.clusterID)")
   }
+}
 
+extension Subsystem {
   /// Gives the cluster an id if it has none and all servers can store one.
   func ensureClusterID() async {
     guard reader.clusterID.isNone, raftStatus.supportsClusterTrust else { return }

@@ -61,7 +61,7 @@ public struct SnapshotEndpoints: Subsystem {
   public func restoreSnapshot(_ file: [UInt8], passphrase: [UInt8]? = nil) async throws -> (
     index: UInt64, unreadableVariables: Int
   ) {
-    let (pieces, sealedKeys) = try await disk.pieces(of: file, restoredAt: now)
+    let (pieces, sealedKeys) = try await disk.pieces(of: file, restoredAt: now, logFormat: reader.logFormat)
     if let passphrase { try await adopt(sealedKeys, passphrase: passphrase) }
     let id = Identifier.random()
     do {
