@@ -27,6 +27,8 @@ public enum JobLimits {
   public static let mostPrerequisites: Int = 1000
   /// Most errors or warnings reported about one job.
   public static let maximumReportedProblems: Int = 1000
+  /// Most bytes of one of them.
+  public static let longestProblem: Int = 4096
   /// Weights of affinities; zero is refused besides.
   public static let weights = -100...100
 }

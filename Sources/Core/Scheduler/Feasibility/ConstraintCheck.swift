@@ -8,19 +8,19 @@ public enum ConstraintCheck {
   public static func problems(of job: Job) -> [String] {
     var check = Check()
     check.walk(job)
-    return check.problems
+    return check.problems.all
   }
 
   /// What is probably not meant.
   public static func warnings(about job: Job) -> [String] {
     var check = Check()
     check.walk(job)
-    return check.warnings
+    return check.warnings.all
   }
 
   private struct Check {
-    var problems: [String] = []
-    var warnings: [String] = []
+    var problems = ProblemList()
+    var warnings = ProblemList()
 
     mutating func walk(_ job: Job) {
       look(job.constraints, job.affinities, "")

@@ -138,7 +138,7 @@ public final class JobAdmission: Subsystem {
       ofValidation + job.diskWarnings(in: reader) + job.volumeWarnings(in: reader) + job.outageWarnings(in: reader)
       + (denied.isEmpty || hasConsulClients ? [] : denied)
     job.removeIgnoredIDs()
-    return (job, warnings.oneEachLine)
+    return (job, ProblemList(warnings).all.oneEachLine)
   }
 
   /// The job with its defaults and what servers add to it, and everything that is wrong with it.
@@ -151,7 +151,9 @@ public final class JobAdmission: Subsystem {
     let found = StandaloneChecks.findings(of: job, given: given, driverFindings: configuration.driverFindings)
     // After the validation, which says that this default applies.
     job.addIdentityLifetimes()
-    return (job, found.problems + problems(of: job), found.warnings + warnings(about: job))
+    return (
+      job, ProblemList(found.problems + problems(of: job)).all, ProblemList(found.warnings + warnings(about: job)).all
+    )
   }
 
   /// The job with its defaults and what servers add to it.

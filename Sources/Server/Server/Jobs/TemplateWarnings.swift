@@ -9,7 +9,7 @@ extension Job {
   /// Names the inline templates that cannot be parsed. They are not refused: Nomad accepts them, and a node of a later release
   /// may know more functions.
   var templateWarnings: [String] {
-    var warnings: [String] = []
+    var warnings = ProblemList()
     var bytesLeft = Self.mostParsedTemplateBytes
 
     for group in taskGroups {
@@ -23,7 +23,7 @@ extension Job {
         }
       }
     }
-    return warnings
+    return warnings.all
   }
 
   private static func syntaxError(in text: String, of block: Model.Template) -> String? {

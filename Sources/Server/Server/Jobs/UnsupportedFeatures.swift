@@ -3,13 +3,13 @@ internal import Model
 /// The parts of a job that this version keeps but does not act on. A job that depends on one is refused by name, never
 /// accepted with that part ignored.
 struct UnsupportedFeatures {
-  private var found: [String] = []
+  private var found = ProblemList()
 
   /// One sentence for each block of `job` that this version does not run.
   static func sentences(for job: Job) -> [String] {
     var check = UnsupportedFeatures()
     check.job(job)
-    return check.found
+    return check.found.all
   }
 
   private mutating func job(_ job: Job) {
@@ -38,7 +38,7 @@ struct UnsupportedFeatures {
   private mutating func task(_ task: JobTask, _ path: String) {
     let path = path + " > task \"\(task.name)\""
     services(task.services, path)
-    found += ContainerOptions.refusals(of: task.config, driver: task.driver).map { "\(path) > config: \($0)" }
+    found += ContainerOptions.refusals(of: task.config, driver: task.driver).lazy.map { "\(path) > config: \($0)" }
     for mount in task.volumeMounts where mount.seLinuxLabel?.isEmpty == false {
       found.append("\(path) > volume_mount: this version does not run selinux_label: remove it")
     }

@@ -24,12 +24,13 @@ extension Job {
       guard group.name.utf8.count <= limit else { return "a group's name is longer than \(limit) bytes" }
       if let problem = group.oversizedNetwork() { return "group \"\(group.name)\": \(problem)" }
       let own: Int = names + group.name.utf8.count
-      repeated += rules + own * Self.copiesOfNames(in: group.services)
+      // A message about a task names its job and group.
+      repeated += rules + own * (group.tasks.count + Self.copiesOfNames(in: group.services))
       for task in group.tasks { repeated += (own + task.name.utf8.count) * Self.copiesOfNames(in: task.services) }
       guard repeated <= JobLimits.mostRepeatedBytes else {
         return
           "the job's constraints, affinities, spreads and datacenters count once for each group, and its names once "
-          + "for each service; that is more than \(JobLimits.mostRepeatedBytes >> 20) MiB: shorten them, or split the job"
+          + "for each task and service; that is more than \(JobLimits.mostRepeatedBytes >> 20) MiB: shorten them, or split the job"
       }
     }
     return nil

@@ -64,14 +64,15 @@ struct JobValidator {
     let blocks: [String] = path.map { block, name in
       name.map { "\(block) \"\(String(Substring($0.unicodeScalars.prefix(256))))\"" } ?? block
     }
-    errors.append(ValidationError(block: path.isEmpty ? "job" : blocks.joined(separator: " > "), problem: problem))
+    let block: String = path.isEmpty ? "job" : blocks.joined(separator: " > ")
+    errors.append(ValidationError(block: block, problem: problem.shortened(toBytes: JobLimits.longestProblem)))
   }
 
   /// Reports what `checks` finds as warnings instead of errors.
   mutating func tolerate(_ checks: (inout JobValidator) -> Void) {
     let known = errors.count
     checks(&self)
-    tolerated += errors[known...]
+    tolerated += errors[known...].prefix(JobLimits.maximumReportedProblems - tolerated.count)
     errors.removeSubrange(known...)
   }
 

@@ -10,13 +10,13 @@ public import Model
 public enum DriverAdmission {
   /// One sentence for each task that would fail, and for each thing that will not work as under Docker.
   public static func findings(in job: Job) -> (problems: [String], warnings: [String]) {
-    var found: (problems: [String], warnings: [String]) = ([], [])
+    var found = (problems: ProblemList(), warnings: ProblemList())
     for group in job.taskGroups {
       for task in group.tasks {
         var path: String { "job \"\(job.id)\" > group \"\(group.name)\" > task \"\(task.name)\"" }
         do throws(DriverError) {
           if ContainerOptions.drivers.contains(task.driver) {
-            found.warnings += try ContainerAdmission.rehearse(task, in: group).map { "\(path): \($0)" }
+            found.warnings += try ContainerAdmission.rehearse(task, in: group).lazy.map { [path] in "\(path): \($0)" }
           } else {
             try ProgramAdmission.rehearse(task, in: group)
           }
@@ -25,7 +25,7 @@ public enum DriverAdmission {
         }
       }
     }
-    return found
+    return (found.problems.all, found.warnings.all)
   }
 
   /// The request that a node would make for the task, without a network of its own.
