@@ -31,6 +31,11 @@ struct NodeMetadataStore: Sendable {
     return all
   }
 
+  /// Servers store the metadata with the node.
+  private static let mostDynamicBytes: Int = 1 << 20
+
+  private var dynamicBytes: Int { dynamic.reduce(0) { $0 + $1.key.utf8.count + ($1.value?.utf8.count ?? 0) } }
+
   /// Puts changes on disk; nil takes a key away. They show once `apply` was called with them.
   /// - Throws: `.invalid` for a key that no constraint could name.
   func write(_ changes: [String: String?]) async throws(ClientError) {
@@ -41,6 +46,13 @@ struct NodeMetadataStore: Sendable {
       guard (value ?? "").utf8.count <= 64 << 10 else {
         throw ClientError(.invalid, "the value of \"\(key)\" has more than 64 KiB")
       }
+    }
+    var changed: NodeMetadataStore = self
+    changed.apply(changes)
+    guard changed.dynamicBytes <= max(Self.mostDynamicBytes, dynamicBytes) else {
+      throw ClientError(
+        .invalid,
+        "the metadata that is set on this node would have more than \(Self.mostDynamicBytes) bytes: unset some")
     }
     try await ClientError.wrapping("keep this node's metadata") {
       try await store.write(

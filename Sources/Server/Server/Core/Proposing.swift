@@ -54,6 +54,7 @@ extension ServerCore {
     }
     do throws(ServerError) {
       let entry: LogEntry = try look { replica throws(ServerError) in try make(replica.state.reader) }
+      if let problem = entry.oversizedRecord { throw ServerError(.invalid, problem) }
       if let excess = look({ $0.state.reader.storageExcess(of: entry, region: configuration.region) }) {
         throw ServerError(excess)
       }
