@@ -43,6 +43,7 @@ extension Array: FieldValue where Element: FieldValue {
     // By index: iterating would copy every element, with all its references.
     let start = writer.count
     for index in indices {
+      if writer.isAbandoned { break }
       writer.separate()
       self[index].write(to: &writer)
       if index == 31 { writer.reserve(start: start, share: 32, of: count) }

@@ -11,6 +11,17 @@ public struct JSONWriter: FieldVisitor, Sendable {
   /// An empty text.
   public init(pretty: Bool = false) { self.pretty = pretty }
 
+  /// A writer that holds `pieceBytes` at most. When there is more, it hands what it holds to `take`, and `bytes()` has only the rest.
+  /// - Parameter take: returns false to abandon the text.
+  public init(pretty: Bool, pieceBytes: Int, take: @escaping @Sendable ([UInt8]) -> Bool) {
+    precondition(pieceBytes > 0, "a piece has no room")
+    self.pretty = pretty
+    text.full.outlet = (pieceBytes, take)
+  }
+
+  /// Whether the text is no longer wanted. Whoever writes a list then stops early. It is final after `bytes()`.
+  public var isAbandoned: Bool { text.full.isAbandoned }
+
   /// What was written.
   public mutating func bytes() -> [UInt8] { text.bytes() }
 
@@ -110,7 +121,7 @@ public struct JSONWriter: FieldVisitor, Sendable {
     beginArray()
     let start: Int = count
     var written: Int = 0
-    while let element = next() {
+    while !isAbandoned, let element = next() {
       separate()
       element.write(to: &self)
       written += 1

@@ -9,23 +9,23 @@ internal import BaseEncoding
 struct TextBuffer: Sendable {
   private static var capacity: Int { 1024 }
 
-  private var full: [UInt8] = []
+  var full = TextStore()
   private var part = InlineArray<1024, UInt8>(repeating: 0)
   private var used = 0
 
   /// How many bytes there are.
-  var count: Int { full.count + used }
+  var count: Int { full.bytes.count + used }
 
   /// Sets memory aside for so many bytes in all.
   mutating func reserve(_ size: Int) { full.reserveCapacity(size) }
 
   /// How many bytes fit before the text has to move.
-  var reserved: Int { full.capacity }
+  var reserved: Int { full.bytes.capacity }
 
   /// The whole text. Mutating, because a copy that gathers its rest would first copy all of it.
   mutating func bytes() -> [UInt8] {
     flush()
-    return full
+    return full.bytes
   }
 
   private mutating func flush() {

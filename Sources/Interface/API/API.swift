@@ -230,7 +230,11 @@ public struct API: Sendable {
     if first.deferredRight == nil { try await context.audit?.recordReceipt(of: outcome) }
     let response: HTTPResponse = try await route.handle(first, context)
     guard first.caller.isChecked else { return response }
-    guard case .bytes = response.body else { return context.supervised(response, of: first, route.right) }
+    switch response.body {
+    case .bytes: break
+    case .stream where response.isDocument: break
+    case .stream, .upgrade: return context.supervised(response, of: first, route.right)
+    }
     guard first.isReading, first.query["index"] != nil else { return response }
     // While a blocking query waited, its token may have ended and its policies changed.
     var second: APIRequest = try await admitted(request, route, &outcome)

@@ -2,6 +2,7 @@ internal import Codec
 public import HTTP
 internal import Log
 internal import Login
+internal import Model
 internal import Server
 internal import Transport
 internal import Workload
@@ -16,7 +17,7 @@ public struct APIError: Error, Sendable, CustomStringConvertible {
   /// An error with any status.
   public init(_ status: HTTPStatus, _ message: String) {
     self.status = status
-    self.message = URLCredentials.redacted(in: message)
+    self.message = URLCredentials.redacted(in: message).shortened(toBytes: JSONText.wholeBytes)
   }
 
   /// The request makes no sense as it is.

@@ -132,9 +132,19 @@ struct APIRequest: Sendable {
 
   /// Answers JSON, with white space when `?pretty` asks for it.
   func json<T: FieldValue>(_ value: T, headers: HTTPHeaders = [:]) throws(APIError) -> HTTPResponse {
-    var headers = headers
-    headers["Content-Type"] = "application/json"
-    return HTTPResponse(headers: headers, bytes: JSON.encode(value, pretty: try flag("pretty")))
+    try json(headers: headers) { value.write(to: &$0) }
+  }
+
+  /// The same for a list. What it shows of an element exists only while that is written.
+  func list<Element: Sendable, Shown: FieldValue>(
+    _ elements: [Element], index: UInt64, show: @escaping @Sendable (Element) -> Shown
+  ) throws(APIError) -> HTTPResponse {
+    try json(headers: indexHeaders(index)) { $0.writeList(of: elements, show: show) }
+  }
+
+  /// The same for a caller who writes the text.
+  func json(headers: HTTPHeaders, write: @escaping JSONText.Write) throws(APIError) -> HTTPResponse {
+    JSONText(isPretty: try flag("pretty"), write).response(headers: headers)
   }
 
   /// The headers that say which state an answer comes from.

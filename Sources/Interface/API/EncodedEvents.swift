@@ -10,7 +10,7 @@ final class EncodedEvents: Sendable {
   /// The events of one entry of the log, and the lines that they became: one for each choice among them that was asked for.
   fileprivate final class Entry: Sendable {
     let events: [Event]
-    let lines = Mutex<[[Int]: [UInt8]]>([:])
+    let lines = Mutex<[[Int]: JSONText]>([:])
 
     init(_ events: [Event]) { self.events = events }
   }
@@ -28,6 +28,8 @@ final class EncodedEvents: Sendable {
 
   /// Room for what followers that keep up are behind one another; who is further behind has it encoded again.
   private let budget: Int
+  /// An entry can remove thousands of large jobs. Each follower writes such a line for itself, in pieces.
+  private static let longestSharedLine: Int = 8 << 20
   private let contents = Mutex(Contents())
 
   init(budget: Int = 8 << 20) { self.budget = budget }
@@ -42,8 +44,8 @@ final class EncodedEvents: Sendable {
     }
   }
 
-  /// One line: the events of an entry that are wanted; nil when none is. All who want the same get the same array.
-  func message(of changes: Changes, where isWanted: (Event) -> Bool) -> [UInt8]? {
+  /// One line: the events of an entry that are wanted; nil when none is. All who want the same share it, unless it is long.
+  func message(of changes: Changes, where isWanted: (Event) -> Bool) -> JSONText? {
     let entry = entry(of: changes)
     let wanted = entry.events.indices.filter { isWanted(entry.events[$0]) }
     if wanted.isEmpty { return nil }
@@ -51,13 +53,15 @@ final class EncodedEvents: Sendable {
     var message = EventMessage()
     message.index = changes.index
     message.events = wanted.map { entry.events[$0] }
-    let made = JSON.encode(message) + [0x0A]
+    let made = JSONText(wholeUpTo: Self.longestSharedLine, ending: [0x0A]) { [message] in message.write(to: &$0) }
     let (line, isNew) = entry.lines.withLock { lines in
       if let other = lines[wanted] { return (other, false) }
       lines[wanted] = made
       return (made, true)
     }
-    if isNew, changes.jobHealth.isEmpty { contents.withLock { $0.add(line.count, for: changes.index, within: budget) } }
+    if isNew, changes.jobHealth.isEmpty {
+      contents.withLock { $0.add(line.whole?.count ?? 0, for: changes.index, within: budget) }
+    }
     return line
   }
 

@@ -38,6 +38,7 @@ final class EncodedJobs: Sendable {
 
     writer.beginArray()
     for (key, job) in jobs {
+      if writer.isAbandoned { break }
       let revision: Revision = .stub(
         modifyIndex: job.modifyIndex, summaryIndex: job.summaryIndex, restoredAt: restoredAt, withMeta: withMeta)
 
@@ -62,6 +63,7 @@ final class EncodedJobs: Sendable {
 
     writer.beginArray()
     for (job, health) in jobs {
+      if writer.isAbandoned { break }
       let revision: Revision = .status(index: index, health: health)
       writer.append(members: known(job.key, revision) ?? keep(JSON.encode(show(job, health)), for: job.key, revision))
     }

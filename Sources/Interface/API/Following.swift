@@ -1,26 +1,44 @@
+internal import Async
 internal import HTTP
+internal import Locks
 
 /// A stream without news says so often enough that nobody in between takes the connection for dead.
 private let pulseInterval = Duration.seconds(10)
 
 /// Writes what comes, as it comes, until it ends or the reader goes.
 /// - Parameters:
-///   - pulse: written at the beginning and every ten seconds; may be nothing.
-///   - bytes: an element as it is written; nil to leave it out.
+///   - pulse: written at the beginning and every ten seconds, between two elements; may be nothing.
+///   - send: writes an element, in any number of pieces.
 func follow<Element: Sendable>(
   _ elements: AsyncStream<Element>, to writer: HTTPBodyWriter, pulse: String,
-  _ bytes: @escaping @Sendable (Element) -> [UInt8]?
+  _ send: @escaping @Sendable (Element) async throws -> Void
 ) async throws {
+  let turns = Turns()
   try await withThrowingTaskGroup(of: Void.self) { group in
-    group.addTask { for await element in elements { if let bytes = bytes(element) { try await writer.write(bytes) } } }
+    group.addTask { for await element in elements { try await turns.take { try await send(element) } } }
     group.addTask {
       while true {
-        try await writer.write(pulse)
+        try await turns.take { try await writer.write(pulse) }
         try await Task.sleep(for: pulseInterval)
       }
     }
     // The first to end, whether it is the server that stops or the reader that went, ends the other.
     defer { group.cancelAll() }
     try await group.next()
+  }
+}
+
+/// Lets one task write at a time.
+private final class Turns: Sendable {
+  private let isTaken: Atomic<Bool> = Atomic(false)
+  private let freed: Signal = Signal()
+
+  func take(_ write: () async throws -> Void) async throws {
+    guard await freed.wait(until: { !isTaken.exchange(true, ordering: .acquiring) }) else { throw CancellationError() }
+    defer {
+      isTaken.store(false, ordering: .releasing)
+      freed.notify()
+    }
+    try await write()
   }
 }

@@ -20,12 +20,12 @@ extension APIRequest {
   /// - Parameters:
   ///   - range: nothing outside of it is listed.
   ///   - select: nil for a row that is not listed.
-  func unfilteredPage<Key: PageKey, Value, Listed, Shown: FieldValue>(
+  func unfilteredPage<Key: PageKey, Value, Listed: Sendable, Shown: FieldValue>(
     of table: OrderedTable<Key, Value>, within range: ClosedRange<Key>? = nil, index: UInt64,
-    select: (Key, Value) throws(APIError) -> Listed?, show: (Listed) -> Shown
+    select: (Key, Value) throws(APIError) -> Listed?, show: @escaping @Sendable (Listed) -> Shown
   ) throws(APIError) -> HTTPResponse {
     let found: [(key: Key, row: Listed)] = try pageRows(of: table, within: range, select: select)
-    return try firstPage(of: found, index: index, key: \.key.token, show: { show($0.row) })
+    return try firstPage(of: found[...], index: index, key: \.key.token, show: { show($0.row) })
   }
 
   /// The rows of the page, and the first of the next one.
@@ -50,9 +50,9 @@ extension APIRequest {
 
   /// As `unfilteredPage`, with the query's filter.
   /// - Parameter record: what the filter looks at.
-  func page<Key: PageKey, Value, Listed, R: Record, Shown: FieldValue>(
+  func page<Key: PageKey, Value, Listed: Sendable, R: Record, Shown: FieldValue>(
     of table: OrderedTable<Key, Value>, within range: ClosedRange<Key>? = nil, index: UInt64,
-    select: (Key, Value) -> Listed?, record: (Listed) -> R, show: (Listed) -> Shown
+    select: (Key, Value) -> Listed?, record: (Listed) -> R, show: @escaping @Sendable (Listed) -> Shown
   ) throws(APIError) -> HTTPResponse {
     let filter: ListFilter = try ListFilter(query["filter"])
     return try unfilteredPage(
@@ -74,7 +74,7 @@ extension APIRequest {
   /// One page of what servers have created, the oldest first; in the order of the ids where the query has a prefix.
   func chronologicalPage<Value, R: Record, Shown: FieldValue>(
     of table: OrderedTable<Identifier, Shared<Value>>, order: CreationOrder, index: UInt64,
-    where isListed: (Value) -> Bool, record: (Value) -> R, show: (Value) -> Shown
+    where isListed: (Value) -> Bool, record: (Value) -> R, show: @escaping @Sendable (Value) -> Shown
   ) throws(APIError) -> HTTPResponse {
     func listed(_ row: Shared<Value>?) -> Shared<Value>? { row.flatMap { isListed($0.value) ? $0 : nil } }
     if let range = try identifierRange {

@@ -18,7 +18,7 @@ extension APIRequest {
     }
 
     return try firstPage(
-      of: found, index: index, key: \.key.token,
+      of: found[...], index: index, key: \.key.token,
       write: { page, writer in
         if writer.isCompact {
           context.encodedJobs.write(page, of: state, withMeta: withMeta, to: &writer)

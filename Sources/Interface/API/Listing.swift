@@ -50,24 +50,22 @@ extension APIRequest {
   }
 
   /// The page at the start of `elements`, with the token of the element after it.
-  func firstPage<Elements: Collection, Shown: FieldValue>(
-    of elements: Elements, index: UInt64, key: (Elements.Element) -> String, show: (Elements.Element) -> Shown
+  func firstPage<Element: Sendable, Shown: FieldValue>(
+    of elements: ArraySlice<Element>, index: UInt64, key: (Element) -> String,
+    show: @escaping @Sendable (Element) -> Shown
   ) throws(APIError) -> HTTPResponse {
     try firstPage(of: elements, index: index, key: key, write: { $1.writeList(of: $0, show: show) })
   }
 
   /// The same for a caller who writes the list.
-  func firstPage<Elements: Collection>(
-    of elements: Elements, index: UInt64, key: (Elements.Element) -> String,
-    write: (Elements.SubSequence, inout JSONWriter) -> Void
+  func firstPage<Element: Sendable>(
+    of elements: ArraySlice<Element>, index: UInt64, key: (Element) -> String,
+    write: @escaping @Sendable (ArraySlice<Element>, inout JSONWriter) -> Void
   ) throws(APIError) -> HTTPResponse {
     var headers = indexHeaders(index)
     let size: Int = try pageSize ?? elements.count
     if let next = elements.dropFirst(size).first { headers["X-Nomad-NextToken"] = PageToken.encode(key(next)) }
-    headers["Content-Type"] = "application/json"
-    var writer = JSONWriter(pretty: try flag("pretty"))
-    write(elements.prefix(size), &writer)
-    return HTTPResponse(headers: headers, bytes: writer.bytes())
+    return try json(headers: headers) { write(elements.prefix(size), &$0) }
   }
 
   /// Those that the query's filter selects; all when it has none.

@@ -17,7 +17,7 @@ let aclTokenRoutes: [Route] = [
   Route([.get], "/v1/acl/tokens", .server, .management) { request, context in
     let (state, index) = try await request.read(context, tables: .aclTokens)
     let isGlobalOnly: Bool = try request.flag("global")
-    func stub(_ token: ACLToken) -> ACLTokenListStub { ACLTokenListStub(state.withCurrentRoles(token)) }
+    @Sendable func stub(_ token: ACLToken) -> ACLTokenListStub { ACLTokenListStub(state.withCurrentRoles(token)) }
     return try request.chronologicalPage(
       of: state.aclTokens, order: state.aclTokensByCreation, index: index, where: { !isGlobalOnly || $0.global },
       record: stub, show: stub)

@@ -47,10 +47,10 @@ let agentRoutes: [Route] = [
       headers: ["Content-Type": isPlain ? "text/plain; charset=utf-8" : "application/json"],
       body: .stream { writer in
         try await follow(lines, to: writer, pulse: isPlain ? "" : "{}") { line in
-          if isPlain { return Array("\(line)\n".utf8) }
+          if isPlain { return try await writer.write("\(line)\n") }
           var frame = StreamFrame()
           frame.data = Blob(Array("\(line)\n".utf8))
-          return JSON.encode(frame)
+          try await writer.write(JSON.encode(frame))
         }
       })
   },

@@ -78,8 +78,8 @@ let evaluationRoutes: [Route] = [
   Route([.get], "/v1/evaluations/count", .server, .listing(.readJob)) { request, context in
     let state = try context.theServer().reader
     var answer = JSONObject()
-    let included = state.evaluations.map { $0.1.value }.filter { request.includes($0.namespace) }
-    answer["Count"] = .int(Int64(try request.selected(included) { $0 }.count))
+    let included = state.evaluations.map { $0.1 }.filter { request.includes($0.value.namespace) }
+    answer["Count"] = .int(Int64(try request.selected(included) { $0.value }.count))
     return try request.json(answer, headers: request.indexHeaders(state.index(of: .evaluations)))
   }.measured("eval.count", "eval.list").filtered(),
   Route([.get], "/v1/evaluation/:id", .server, .evaluation(.readJob)) { request, context in
@@ -98,8 +98,8 @@ let evaluationRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.evaluationAllocations(id)]) {
       $0.allocations(ofEvaluation: id).map(\.value.modifyIndex).max() ?? $0.lastChange(of: .allocations)
     }
-    let stubs = request.readable(state.allocations(placedOrUpdatedBy: id)).map { AllocationListStub(of: $0.value) }
-    return try request.json(stubs, headers: request.indexHeaders(index))
+    let allocations = request.readable(state.allocations(placedOrUpdatedBy: id))
+    return try request.list(allocations, index: index) { AllocationListStub(of: $0.value) }
   }.measured("eval.allocations", "eval.list"),
 ]
 
@@ -154,8 +154,8 @@ let deploymentRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.deploymentAllocations(id)]) {
       $0.allocations(ofDeployment: id).map(\.value.modifyIndex).max() ?? $0.index(of: .allocations)
     }
-    let stubs = request.readable(state.allocations(ofDeployment: id)).map { AllocationListStub(of: $0.value) }
-    return try request.json(stubs, headers: request.indexHeaders(index))
+    let allocations = request.readable(state.allocations(ofDeployment: id))
+    return try request.list(allocations, index: index) { AllocationListStub(of: $0.value) }
   }.measured("deployment.allocations", "deployment.list"),
   Route([.get], "/v1/deployment/failures/:id", .server, .deployment(.readJob)) { request, context in
     let id = try request.identifier("id", "deployment")

@@ -21,9 +21,10 @@ let eventRoutes: [Route] = [
         try await follow(broker.follow(from: index, withHealth: filter.wantsHealth), to: writer, pulse: "{}\n") {
           entry in
           // The rights of this moment: the entry may be the one that took some away.
-          guard let rights = try? server.acl.refreshed(request.caller).rights else { return nil }
+          guard let rights = try? server.acl.refreshed(request.caller).rights else { return }
           let state: StateReader = server.reader
-          return encoded.message(of: entry) { filter.includes($0) && EventRights.allows($0, rights, in: state) }
+          let line = encoded.message(of: entry) { filter.includes($0) && EventRights.allows($0, rights, in: state) }
+          try await line?.send(to: writer)
         }
       })
   }.measured(nil, "event.read")

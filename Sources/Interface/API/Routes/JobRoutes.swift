@@ -26,18 +26,16 @@ let jobRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.jobEvaluations(key), .table(.evaluations)]) {
       $0.evaluations(ofJob: key).map(\.value.modifyIndex).max() ?? $0.lastChange(of: .evaluations)
     }
-    let evaluations = state.evaluations(ofJob: key).map(\.value).sorted { $0.createIndex > $1.createIndex }
-    return try request.json(
-      try request.selected(evaluations) { $0 }, headers: request.indexHeaders(index))
+    let evaluations = state.evaluations(ofJob: key).sorted { $0.value.createIndex > $1.value.createIndex }
+    return try request.list(try request.selected(evaluations) { $0.value }, index: index) { $0.value }
   }.measured("job.evaluations", "job.list").filtered().inline(counting: InlineRecords.ofJob),
   Route([.get], "/v1/job/:id*/deployments", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(context, watching: [.jobDeployments(key)]) {
       $0.deployments(ofJob: key).map(\.value.modifyIndex).max() ?? $0.index(of: .deployments)
     }
-    let deployments = state.deployments(ofJob: key).map(\.value).sorted { $0.createIndex > $1.createIndex }
-    return try request.json(
-      try request.selected(deployments) { $0 }, headers: request.indexHeaders(index))
+    let deployments = state.deployments(ofJob: key).sorted { $0.value.createIndex > $1.value.createIndex }
+    return try request.list(try request.selected(deployments) { $0.value }, index: index) { $0.value }
   }.measured("job.deployments", "job.list").filtered().inline(counting: InlineRecords.ofJob),
   Route([.get], "/v1/job/:id*/deployment", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
@@ -261,9 +259,9 @@ private let jobAllocations: @Sendable (APIRequest, APIContext) async throws -> H
   }
   let createIndex = state.job(key)?.spec.value.createIndex
   let all = try request.flag("all")
-  let allocations = state.allocations(ofJob: key).map(\.value).filter { all || $0.job.value.createIndex == createIndex }
-  let stubs = try request.selected(allocations) { $0.allocation(includingJob: true) }.map { AllocationListStub(of: $0) }
-  return try request.json(stubs, headers: request.indexHeaders(index))
+  let allocations = state.allocations(ofJob: key).filter { all || $0.value.job.value.createIndex == createIndex }
+  let selected = try request.selected(allocations) { $0.value.allocation(includingJob: true) }
+  return try request.list(selected, index: index) { AllocationListStub(of: $0.value) }
 }
 
 /// The version that all others are compared with, where the query names one by number or tag.

@@ -24,7 +24,7 @@ let jobStatusRoutes: [Route] = [
 
     let shared: Shared<StateReader> = Shared(state)
     return try request.firstPage(
-      of: found, index: index, key: \.key.token,
+      of: found[...], index: index, key: \.key.token,
       write: { _, writer in
         context.encodedStatuses.write(Array(zip(jobs, health)), of: shared.value, to: &writer) {
           JobStatusEntry(source: ($0, shared, $1))

@@ -74,14 +74,15 @@ let nodeRoutes: [Route] = [
     let (state, index) = try await request.read(context, watching: [.nodeAllocations(id)]) {
       $0.allocations(onNode: id).map(\.value.modifyIndex).max() ?? $0.index(of: .allocations)
     }
-    var allocations = request.readable(state.allocations(onNode: id)).map {
-      $0.value.allocation(includingJob: true).withOldResources()
-    }
+    let allocations = request.readable(state.allocations(onNode: id))
+    let isOutline: Bool = try request.flag("outline")
     // Each carries its whole job, so the answer would grow with the square of the number of groups.
-    if allocations.reduce(0, { $0 + ($1.job?.taskGroups.count ?? 0) }) > maximumListedGroups {
-      allocations = allocations.map { $0.withOwnGroupOnly() }
+    let hasManyGroups: Bool = allocations.reduce(0) { $0 + $1.value.job.value.taskGroups.count } > maximumListedGroups
+    return try request.list(allocations, index: index) { stored -> Allocation in
+      if isOutline { return stored.value.outline }
+      let whole: Allocation = stored.value.allocation(includingJob: true).withOldResources()
+      return hasManyGroups ? whole.withOwnGroupOnly() : whole
     }
-    return try request.json(allocations, headers: request.indexHeaders(index))
   }.measured("client.get_allocs", "node.list").inline(counting: InlineRecords.onNode),
   Route([.put, .post], "/v1/node/:id/evaluate", .server, .cluster(.nodeWrite)) { request, context in
     let result = try await context.theServer().nodes.evaluateNode(try request.identifier("id", "node"))
@@ -129,6 +130,26 @@ let nodeRoutes: [Route] = [
     return try request.json(node, headers: request.indexHeaders(index))
   }.measured("client.get_node", "node.read").inline(),
 ]
+
+extension StoredAllocation {
+  /// The allocation with as much of its job as tells how it is drained: the type, and the group's name and disk.
+  fileprivate var outline: Allocation {
+    var shownGroup = TaskGroup()
+    shownGroup.name = groupName
+    shownGroup.ephemeralDisk = group?.ephemeralDisk
+
+    var shownJob = Job()
+    shownJob.id = job.value.id
+    shownJob.namespace = job.value.namespace
+    shownJob.type = job.value.type
+    shownJob.version = job.value.version
+    shownJob.taskGroups = [shownGroup]
+
+    var shown: Allocation = allocation(includingJob: false)
+    shown.job = shownJob
+    return shown
+  }
+}
 
 extension Right {
   fileprivate static let nodesOfPool: Right = checked(.nodePoolRead) { request, _ in
@@ -227,7 +248,7 @@ extension APIRequest {
   }
 
   /// What a list shows of a node, as `resources` and `os` of the query ask.
-  fileprivate func nodeStub() throws -> (Node) -> NodeListStub {
+  fileprivate func nodeStub() throws -> @Sendable (Node) -> NodeListStub {
     let withResources = try flag("resources")
     let withOS = try flag("os")
     return {

@@ -6,6 +6,8 @@ public struct HTTPResponse: Sendable {
   public var headers: HTTPHeaders
   /// Where the bytes come from.
   public var body: Body
+  /// Whether a streamed body is one document that is only too long to hold. Nobody follows it, so it is compressed as bytes are.
+  public var isDocument: Bool = false
 
   /// Where the bytes of a response come from.
   public enum Body: Sendable {

@@ -1,6 +1,6 @@
 internal import CZ
 
-/// gzip (RFC 1952) of whole bodies.
+/// gzip (RFC 1952) of bodies.
 enum Gzip {
   /// Level 1: on 11.6 MB of allocation stubs it made 160 MB/s and 2.50 MB, zlib's default of 6 made 71 MB/s and 2.19 MB.
   static let level: Int32 = 1
@@ -24,6 +24,50 @@ enum Gzip {
       }
     }
     return complete ? output : nil
+  }
+
+  /// Sends what `produce` writes in the compressed form. Its writes must not overlap.
+  static func compress(_ produce: (HTTPBodyWriter) async throws -> Void, to writer: HTTPBodyWriter) async throws {
+    guard let stream = Stream() else { throw HTTPStreamClosed() }
+    try await produce(HTTPBodyWriter(forwardingTo: { try await writer.write(stream.add($0, flush: Z_NO_FLUSH)) }))
+    try await writer.write(stream.add([], flush: Z_FINISH))
+  }
+
+  /// `@unchecked Sendable`: it belongs to one response, whose writes follow one another.
+  private final class Stream: @unchecked Sendable {
+    private static let stepBytes: Int = 32 << 10
+    /// zlib keeps its address.
+    private let state: UnsafeMutablePointer<z_stream> = .allocate(capacity: 1)
+
+    /// Nil if zlib has no memory.
+    init?() {
+      state.initialize(to: z_stream())
+      guard serai_gzip_begin(state, Gzip.level) == Z_OK else { return nil }
+    }
+
+    deinit {
+      deflateEnd(state)
+      state.deallocate()
+    }
+
+    /// Returns the compressed bytes that are ready, which may be none.
+    func add(_ bytes: [UInt8], flush: Int32) -> [UInt8] {
+      var output: [UInt8] = []
+      bytes.withUnsafeBufferPointer { source in
+        state.pointee.next_in = UnsafeMutablePointer(mutating: source.baseAddress)
+        state.pointee.avail_in = UInt32(source.count)
+        // zlib has taken all input once it leaves room in the output.
+        repeat {
+          output += [UInt8](unsafeUninitializedCapacity: Self.stepBytes) { target, count in
+            state.pointee.next_out = target.baseAddress
+            state.pointee.avail_out = UInt32(Self.stepBytes)
+            deflate(state, flush)
+            count = Self.stepBytes - Int(state.pointee.avail_out)
+          }
+        } while state.pointee.avail_out == 0
+      }
+      return output
+    }
   }
 
   /// Whether an Accept-Encoding list allows gzip (RFC 9110 §12.5.3): named, or "*", and not with q=0.

@@ -61,6 +61,11 @@ public final class HTTPBodyWriter: Sendable {
       if state.buffer.isEmpty, let whole = bytes as? [UInt8] {
         state.buffer = whole
       } else {
+        // The buffer of a writer that stays ahead of its client never runs empty, and would keep all that was ever sent.
+        if state.sent >= capacity {
+          state.buffer = Array(state.buffer[state.sent...])
+          state.sent = 0
+        }
         state.buffer.append(contentsOf: bytes)
       }
       return state.takeWaitingReader()

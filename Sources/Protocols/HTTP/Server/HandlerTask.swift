@@ -152,7 +152,16 @@ final class HandlerTask: TaskExecutor {
       deliver(.upgrade(TLSUpgrade(headers: response.headers, serve: serve)), writer: nil)
       return
     }
-    if case .bytes(let bytes) = response.body, isCompressible(response, bytes) {
+    if case .stream(let produce) = response.body, response.isDocument, isCompressible(response) {
+      response.headers.append("Vary", "Accept-Encoding")
+      if request.acceptsGzip {
+        response.body = .stream { try await Gzip.compress(produce, to: $0) }
+        response.headers["Content-Encoding"] = "gzip"
+      }
+    }
+    if case .bytes(let bytes) = response.body, bytes.count >= server.configuration.compressionMinBytes,
+      isCompressible(response)
+    {
       response.headers.append("Vary", "Accept-Encoding")
       if request.acceptsGzip,
         // The I/O thread has no time for it.
@@ -179,8 +188,8 @@ final class HandlerTask: TaskExecutor {
     }
   }
 
-  private func isCompressible(_ response: HTTPResponse, _ bytes: [UInt8]) -> Bool {
-    bytes.count >= server.configuration.compressionMinBytes && response.headers["Content-Encoding"] == nil
+  private func isCompressible(_ response: HTTPResponse) -> Bool {
+    response.headers["Content-Encoding"] == nil
       && Gzip.isCompressible(contentType: response.headers["Content-Type"])
   }
 }

@@ -222,7 +222,7 @@ import Testing
     func seconds(_ times: Int) throws -> (Duration, [UInt8]) {
       var line: [UInt8] = []
       let duration = try ContinuousClock().measure {
-        for _ in 0..<times { line = try #require(encoded.message(of: changes) { $0.topic == "Job" }) }
+        for _ in 0..<times { line = try #require(encoded.message(of: changes) { $0.topic == "Job" }?.whole) }
       }
       return (duration, line)
     }
@@ -242,7 +242,7 @@ import Testing
     let (roomy, tight) = (EncodedEvents(), EncodedEvents(budget: 1))
     var count = 0
     for await changes in api.server.events.follow(from: 0) {
-      let lines = [roomy, tight].map { $0.message(of: changes, where: { _ in true }) }
+      let lines = [roomy, tight].map { $0.message(of: changes, where: { _ in true })?.whole }
       #expect(lines[0] == lines[1])
       count += 1
       if changes.job(JobKey("default", "c")) != nil { break }

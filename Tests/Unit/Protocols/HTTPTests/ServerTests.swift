@@ -293,6 +293,38 @@ import Testing
     }
   }
 
+  @Test func aStreamedDocumentIsCompressedToo() async throws {
+    let piece: [UInt8] = Array((0..<20_000).map { "\($0 * 7919)" }.joined().utf8)
+    try await withServer(handler: { _ in
+      var response = HTTPResponse(body: .stream { writer in for _ in 0..<10 { try await writer.write(piece) } })
+      response.isDocument = true
+      return response
+    }) { _, port in
+      // An answer in HTTP/1.0 has no chunks to take apart.
+      let client = try RawClient(port: port)
+      client.send("GET / HTTP/1.0\r\nAccept-Encoding: gzip\r\n\r\n")
+      let packed = try #require(RawResponse(await client.readToEnd()))
+      #expect(packed.headers["content-encoding"] == "gzip" && packed.body.count < 10 * piece.count)
+      #expect(gunzip(packed.body, 10 * piece.count) == Array(repeatElement(piece, count: 10).joined()))
+    }
+  }
+
+  @Test func theKernelProbesASilentCaller() async throws {
+    try await withServer(handler: { _ in .text("here") }) { _, port in
+      let client = try RawClient(port: port)
+      #expect(await client.exchange("GET / HTTP/1.1\r\nHost: h\r\n\r\n").text == "here")
+
+      // In proc_net_tcp(5), state 01 is an open connection, and timer 02 that of its probes.
+      try await until("the server's end has a keep-alive timer") {
+        try Files.readText("/proc/thread-self/net/tcp").split(separator: "\n").dropFirst().contains { line in
+          let fields = line.split(separator: " ")
+          return UInt16(fields[1].suffix(4), radix: 16) == port && fields[3] == "01" && fields[5].hasPrefix("02:")
+        }
+      }
+      withExtendedLifetime(client) {}
+    }
+  }
+
   @Test func aUnixSocketServesAndGoes() async throws {
     let folder = try TemporaryFolder()
     let path = folder.file("http.sock")

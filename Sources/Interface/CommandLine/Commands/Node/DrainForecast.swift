@@ -6,12 +6,12 @@ internal import Model
 struct DrainForecast {
   private let invocation: Invocation
   private let path: String
-  private let allocationsPath: String
+  private let nodeID: Identifier
   private var query: [String: String] = [:]
 
   init(_ invocation: Invocation, _ node: Node, _ spec: DrainSpec) {
     (self.invocation, path) = (invocation, "/v1/node/\(node.id)/drain/preview")
-    allocationsPath = "/v1/node/\(node.id)/allocations"
+    nodeID = node.id
     if spec.ignoreSystemJobs { query["ignore_system"] = "true" }
     if spec.deadline == .zero { query["no_deadline"] = "true" }
   }
@@ -45,7 +45,7 @@ struct DrainForecast {
 
   private func printWarnings(of preview: DrainPreview, _ client: APIClient) {
     for warning in preview.warnings { invocation.terminal.printError("Warning: \(warning)") }
-    invocation.warnOfLostDisks(moving: (try? client.get(allocationsPath, namespace: "*")) ?? [])
+    invocation.warnOfLostDisks(moving: (try? client.allocations(onNode: nodeID, namespace: "*")) ?? [])
   }
 
   /// Nil if all is well.

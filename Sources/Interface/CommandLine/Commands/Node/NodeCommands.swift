@@ -55,7 +55,7 @@ func nodeTable(_ nodes: [NodeListStub], _ invocation: Invocation) throws -> Prin
     }
     row += ["\(node.drain)", node.schedulingEligibility.rawValue, node.status.rawValue]
     if invocation.has("allocs") {
-      let allocations: [AllocationListStub] = try invocation.client.get("/v1/node/\(node.id)/allocations")
+      let allocations: [Allocation] = try invocation.client.allocations(onNode: node.id)
       row.append("\(allocations.filter { $0.clientStatus == .running }.count)")
     }
     return row

@@ -15,7 +15,7 @@ struct NodeDetails {
     if try invocation.printedRaw(JSON.encode(node)) { return 0 }
     // The node may be out of reach: its own figures are then left out.
     let stats: HostStats? = try? client.get("/v1/client/stats", ["node_id": node.id.description])
-    let allocations: [Allocation] = try client.get("/v1/node/\(node.id)/allocations")
+    let allocations: [Allocation] = try client.allocations(onNode: node.id)
     terminal.print(Table.keyValues(identity(node, stats) + (isVerbose ? [] : summaries(node))))
     if isVerbose { printTables(node) }
     printUnavailableNetworks(node)

@@ -79,7 +79,7 @@ let nodeDrain = Command(
     }
   }
   let follows = invocation.has("enable") && !invocation.has("detach")
-  let before: [Allocation] = follows ? try client.get("/v1/node/\(node.id)/allocations", namespace: "*") : []
+  let before: [Allocation] = follows ? try client.allocations(onNode: node.id, namespace: "*") : []
   let response: NodeUpdateResponse = try client.put("/v1/node/\(node.id)/drain", body: request)
   guard follows else {
     let done = invocation.has("enable") ? "drain strategy set" : "drain strategy unset"
@@ -176,7 +176,7 @@ private struct DrainMonitor {
       // Waits on the node, whose record changes last; a short wait lets what allocations do be seen meanwhile.
       let (current, seen): (Node, UInt64) = try client.blockingShortly("/v1/node/\(node.id)", after: nodeIndex)
       nodeIndex = seen
-      let allocations: [Allocation] = try client.get("/v1/node/\(node.id)/allocations", namespace: "*")
+      let allocations: [Allocation] = try client.allocations(onNode: node.id, namespace: "*")
       report(allocations, &known, isFirst: isFirst)
       isFirst = false
       let ignoresSystem = current.drainStrategy?.ignoreSystemJobs ?? false
