@@ -75,7 +75,6 @@ public enum LogEntry: Sendable, Equatable {
     case .trustChange, .clusterNaming: 7
     case .nodeDeregistration(let value) where value.revokedUntil != nil: 7
     case .jobRegistration(let value) where value.job.needsFormat7: 7
-    case .jobRegistration(let value) where value.job.taskGroups.contains(where: \.hasPrivateServices): 7
     default: releasedFormat
     }
   }

@@ -20,7 +20,9 @@ extension Job {
   }
 
   /// Whether it has a field that servers must read log format 7 to keep.
-  public var needsFormat7: Bool { edition > 0 || taskGroups.contains { $0.tasks.contains(where: \.survivesOOMKills) } }
+  public var needsFormat7: Bool {
+    edition > 0 || taskGroups.contains { $0.hasPrivateServices || $0.tasks.contains(where: \.survivesOOMKills) }
+  }
 }
 
 extension TaskGroup {
