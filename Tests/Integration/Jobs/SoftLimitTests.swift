@@ -85,6 +85,19 @@ import Testing
     }
   }
 
+  @Test func aWriterThatIgnoresItsStopIsKilledBeforeTheDiskIsFull() async throws {
+    try await Scratch.with { scratch in
+      let (agent, disk) = try await agent(scratch, megabytes: 100)
+      let script = "trap '' INT TERM; while :; do head -c 1M /dev/zero >>/local/x; sleep 0.05; done"
+      try await agent.submit("hog", small("hog", script))
+
+      let hog = try await agent.allocation(of: "hog", being: "failed")
+      #expect(
+        hog.task.messages("Disk Resources Exceeded").last?.contains("nearly filled") == true, "\(hog.task.messages)")
+      #expect(try FileDescriptor.open(disk, .directory).fileSystem().availableBytes > 1 << 20)
+    }
+  }
+
   @Test func allocationsThatAFullDiskFailsDoNotRunOnTheReserveAndStayFailed() async throws {
     try await Scratch.with { scratch in
       let (agent, disk) = try await agent(scratch, megabytes: 100)

@@ -13,6 +13,7 @@ package final class DiskWatch: Sendable {
     var due: Int64
     /// When it is due while the file system is nearly full.
     var urgentlyDue: Int64 = 0
+    var measuringNanoseconds: Int64 = 0
     var bytes: DiskPressure.Share = DiskPressure.Share()
     var inodes: DiskPressure.Share = DiskPressure.Share()
     /// When it was stopped for filling the file system.
@@ -25,6 +26,11 @@ package final class DiskWatch: Sendable {
       guard let seen, let pressure, now < due + 300 * DiskWatch.second else { return false }
       return pressure.bytes.distance(from: seen.bytes) < 1 << 20 && pressure.inodes.distance(from: seen.inodes) < 64
     }
+  }
+
+  private struct Reading {
+    let bytes: DiskPressure
+    let time: ContinuousClock.Instant = .now
   }
 
   private struct State {
@@ -57,7 +63,19 @@ package final class DiskWatch: Sendable {
       return !state.isRunning
     }
     guard begins else { return }
-    Task { [weak self] in while await sleep(for: .seconds(2)), await self?.check() == true {} }
+    Task { [weak self] in
+      // Apart from the measurements, which can take minutes.
+      let lookout: Task<Void, Never> = Task { [weak self] in
+        var last: Reading?
+        while let reading = await self?.stopRunaways(since: last),
+          await sleep(for: reading.bytes.safePause(since: (last ?? reading).bytes))
+        {
+          last = reading
+        }
+      }
+      while await sleep(for: .seconds(2)), await self?.check() == true {}
+      lookout.cancel()
+    }
   }
 
   /// For an allocation whose files are deleted.
@@ -66,6 +84,24 @@ package final class DiskWatch: Sendable {
   private func pressure() -> (bytes: DiskPressure, inodes: DiskPressure)? {
     guard let status = try? FileDescriptor.open(directory, [.readOnly, .directory]).fileSystem() else { return nil }
     return (DiskPressure(bytesOf: status), DiskPressure(inodesOf: status))
+  }
+
+  /// Reads the free space. If it is running out, kills the allocations that cause this, before their neighbours' writes fail.
+  private func stopRunaways(since last: Reading?) async -> Reading {
+    let reading: Reading = await BlockingPool.node.run {
+      Reading(bytes: self.pressure()?.bytes ?? DiskPressure(total: .max, free: .max, largestMargin: 0))
+    }
+    guard let last, reading.bytes.isRunningOut(since: last.bytes, elapsed: reading.time - last.time) else {
+      return reading
+    }
+
+    // Those that are quick to measure come first.
+    let running = state.withLock { $0.entries }.filter { $0.value.stoppedAt == nil }
+    for (id, entry) in running.sorted(by: { $0.value.measuringNanoseconds < $1.value.measuringNanoseconds }) {
+      await measure(id, entry.runner)
+      await markStopped { $0[id]?.bytes.isRunaway == true ? id : nil }?.killForFillingDisk()
+    }
+    return reading
   }
 
   /// - Returns: whether anything is left to watch.
@@ -86,7 +122,12 @@ package final class DiskWatch: Sendable {
         state.withLock { $0.entries[id]?.seen = before }
       }
     }
-    if isUrgent, let before { await chooseCulprit(before.bytes, before.inodes)?.stop(for: .nearlyFull) }
+    if isUrgent, let (bytes, inodes) = before {
+      let culprit: AllocationRunner? = markStopped { entries in
+        bytes.culprit(among: entries.mapValues(\.bytes)) ?? inodes.culprit(among: entries.mapValues(\.inodes))
+      }
+      await culprit?.killForFillingDisk()
+    }
     return state.withLock { state in
       state.isRunning = !state.entries.isEmpty
       return state.isRunning
@@ -104,6 +145,7 @@ package final class DiskWatch: Sendable {
       // A disk of its own is cheap to measure, and its new logs count against the limit until then.
       let leastPause: Int64 = use.isBounded ? Self.second : 9 * Self.second
       entry.due = began + min(max((ended - began) * 100, leastPause), 600 * Self.second)
+      entry.measuringNanoseconds = ended - began
       entry.urgentlyDue = began + min((ended - began) * 10, 60 * Self.second)
       // An enforced disk was set aside at once, and can take no more.
       if !use.isBounded {
@@ -115,12 +157,9 @@ package final class DiskWatch: Sendable {
   }
 
   /// Marks the allocation that is to be stopped, if there is one.
-  private func chooseCulprit(_ bytes: DiskPressure, _ inodes: DiskPressure) -> AllocationRunner? {
+  private func markStopped(_ choose: ([Identifier: Entry]) -> Identifier?) -> AllocationRunner? {
     state.withLock { state in
-      guard
-        let id = bytes.culprit(among: state.entries.mapValues(\.bytes))
-          ?? inodes.culprit(among: state.entries.mapValues(\.inodes)), var entry = state.entries[id]
-      else { return nil }
+      guard let id = choose(state.entries), var entry = state.entries[id], entry.stoppedAt == nil else { return nil }
       (entry.stoppedAt, entry.bytes.isStopped, entry.inodes.isStopped) = (Clock.monotonicNanoseconds, true, true)
       state.entries[id] = entry
       return entry.runner

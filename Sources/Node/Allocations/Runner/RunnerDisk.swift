@@ -99,6 +99,12 @@ extension AllocationRunner {
     failTasks(with: event)
   }
 
+  /// Grants no `kill_timeout`, during which the tasks would write on.
+  func killForFillingDisk() async {
+    stop(for: .nearlyFull)
+    for name in machine.order { await killAll(name) }
+  }
+
   private func explainMeasuring() {
     guard let problem = SizedDisk.problem, let name = machine.order.first else { return }
     let text: String =

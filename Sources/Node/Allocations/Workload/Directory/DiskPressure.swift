@@ -7,18 +7,33 @@ package struct DiskPressure: Sendable {
     private(set) var excess: UInt64 = 0
     /// Its excess, and what was free, when it was last measured on a file system that was not nearly full.
     private(set) var calm: (excess: UInt64, free: UInt64)?
+    /// What was free at its last measurement.
+    private var free: UInt64?
+    /// Whether its excess took a good part of the room that was lost between its last two measurements.
+    private var isDraining: Bool = false
     /// It was stopped, and its files will be collected.
     package var isStopped: Bool = false
 
     package init() {}
 
     package mutating func record(excess: UInt64, under pressure: DiskPressure) {
-      self.excess = excess
+      let growth: UInt64 = excess - min(excess, self.excess)
+      // A quarter, because several may do it at once.
+      isDraining = free.map { $0 > pressure.free && growth > ($0 - pressure.free) / 4 } ?? false
+      (self.excess, free) = (excess, pressure.free)
       if !pressure.isNearlyFull { calm = (excess, pressure.free) }
     }
 
+    /// Whether it is the cause when the file system is running out. An excess that is small beside the room left is none.
+    package var isRunaway: Bool { isDraining && excess >= (free ?? 0) / 2 }
+
     var growth: UInt64 { calm.map { excess - min(excess, $0.excess) } ?? 0 }
   }
+
+  /// What measuring an allocation and killing it may take on a busy node.
+  private static let reactionTime: Duration = .seconds(2)
+  /// More than a task writes into the page cache.
+  private static let fastestBytesPerSecond: Double = 4e9
 
   private let total: UInt64
   private let free: UInt64
@@ -39,6 +54,18 @@ package struct DiskPressure: Sendable {
   }
 
   package var isNearlyFull: Bool { free < margin }
+
+  /// Whether the last quarter is going so fast that there would be no time to act once it is nearly full.
+  package func isRunningOut(since earlier: DiskPressure, elapsed: Duration) -> Bool {
+    guard free < total / 4, free < earlier.free else { return false }
+    return Double(free) * (elapsed / Self.reactionTime) < Double(earlier.free - free)
+  }
+
+  /// How long the free bytes can go unwatched. A file system at rest is looked at less often, as it may stay full for days.
+  package func safePause(since earlier: DiskPressure) -> Duration {
+    let shortest: Duration = .milliseconds(distance(from: earlier) < 1 << 20 ? 100 : 10)
+    return min(max(.seconds(Double(free) / Self.fastestBytesPerSecond), shortest), Self.reactionTime)
+  }
 
   /// What temporary files may take, so that the file system stays well away from being nearly full.
   package var spare: UInt64 { free - min(free, 2 * margin) }
