@@ -19,23 +19,37 @@ extension JobTask {
   private static let scratchDirectories: Set<Substring> = ["alloc", "local", "secrets", "tmp"]
 
   fileprivate func ephemeralMountProblems(in group: TaskGroup) -> [String] {
-    let hasNamedVolumes = config["volume_driver"]?.stringValue?.isEmpty == false
-    guard ContainerOptions.drivers.contains(driver), !hasNamedVolumes else { return [] }
+    guard ContainerOptions.drivers.contains(driver) else { return [] }
 
-    return (config["volumes"]?.arrayValue ?? []).compactMap(\.stringValue).compactMap { entry in
-      let parts = entry.split(separator: ":")
-      guard parts.count >= 2, looksPersistent(parts[0], in: group) else { return nil }
-
-      let isReadOnly = parts.count > 2 && parts[2].split(separator: ",").contains("ro")
-      if isReadOnly { return nil }
-
-      let name = Self.components(of: parts[0]).last ?? "data"
-      let target = parts[1]
-      return "in volumes, \"\(parts[0])\" is a directory of the allocation, so the next update would lose its data. "
+    return writableBinds.filter { looksPersistent($0.source, in: group) }.map { option, source, target in
+      let name = Self.components(of: source).last ?? "data"
+      let scratch = option == "volumes" ? "\"local/\(name):\(target)\"" : "`volumes = [\"local/\(name):\(target)\"]`"
+      return "in \(option), \"\(source)\" is a directory of the allocation, so the next update would lose its data. "
         + "To keep the data, create a host volume, and write `volume \"\(name)\" { type = \"host\", source = \"\(name)\" }` "
         + "in the group and `volume_mount { volume = \"\(name)\", destination = \"\(target)\" }` in the task, "
-        + "one setting per line. For scratch space, write \"local/\(name):\(target)\""
+        + "one setting per line. For scratch space, write \(scratch)"
     }
+  }
+
+  /// The paths that the container may write to. Named volumes are left out, because they outlive the allocation.
+  private var writableBinds: [(option: String, source: Substring, target: Substring)] {
+    var binds: [(option: String, source: Substring, target: Substring)] = []
+
+    let hasNamedVolumes = config["volume_driver"]?.stringValue?.isEmpty == false
+    for entry in (config["volumes"]?.arrayValue ?? []).compactMap(\.stringValue) where !hasNamedVolumes {
+      let parts = entry.split(separator: ":")
+      let isReadOnly = parts.count > 2 && parts[2].split(separator: ",").contains("ro")
+      if parts.count >= 2, !isReadOnly { binds.append(("volumes", parts[0], parts[1])) }
+    }
+
+    for option in ["mount", "mounts"] {
+      for mount in ContainerOptions.blocks(config[option]) where mount["type"]?.stringValue == "bind" {
+        guard let source = mount["source"]?.stringValue, let target = mount["target"]?.stringValue else { continue }
+        let isReadOnly = mount["readonly"] == .bool(true) || mount["readonly"] == .string("true")
+        if !isReadOnly { binds.append((option, source[...], target[...])) }
+      }
+    }
+    return binds
   }
 
   private func looksPersistent(_ source: Substring, in group: TaskGroup) -> Bool {

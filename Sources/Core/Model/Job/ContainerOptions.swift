@@ -104,7 +104,7 @@ public enum ContainerOptions {
   }
 
   /// The objects of a block, written as one object or as lists of them.
-  private static func blocks(_ value: JSONValue?) -> [JSONObject] {
+  package static func blocks(_ value: JSONValue?) -> [JSONObject] {
     value?.objectValue.map { [$0] } ?? (value?.arrayValue ?? []).flatMap { blocks($0) }
   }
 }

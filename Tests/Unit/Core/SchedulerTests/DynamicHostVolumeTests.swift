@@ -105,6 +105,22 @@ import Testing
     #expect(job.ephemeralMountProblems.isEmpty)
   }
 
+  @Test(arguments: [
+    ("bind", "./data", false, true), ("bind", "data", true, false), ("bind", "local/data", false, false),
+    ("bind", "/srv/db", false, false), ("volume", "data", false, false),
+  ])
+  func aMountBlockIsHeldToTheSameRule(type: String, source: String, isReadOnly: Bool, isRefused: Bool) {
+    let mount: JSONValue = [
+      "type": .string(type), "source": .string(source), "target": "/data", "readonly": .bool(isReadOnly),
+    ]
+    for (driver, option, value) in [("docker", "mount", mount), ("podman", "mounts", .array([mount]))] {
+      var job = makeJob("a", count: 1) { $0.taskGroups[0].tasks[0].driver = driver }
+      job.taskGroups[0].tasks[0].config[option] = value
+      job.taskGroups[0].tasks[0].config["volume_driver"] = "local"
+      #expect(job.ephemeralMountProblems.map { $0.contains("in \(option), ") } == (isRefused ? [true] : []))
+    }
+  }
+
   @Test func aNewVolumeGoesWhereTheJobsOfItsNamespaceCanRun() throws {
     var cluster = Cluster()
     let nodes = try cluster.addNodes(3) { number, node in node.nodePool = ["pay", "spare", "default"][number] }

@@ -126,6 +126,28 @@ import Testing
     #expect(outcome.output.contains("Host Volume") != isRefused, "\(outcome)")
   }
 
+  /// Of two instances only the first has been placed.
+  @Test(arguments: [(0, false, true), (1, false, false), (1, true, true), (2, true, false)])
+  func nothingReplacesTheLostVolumeOfOneInstance(index: Int, isStable: Bool, isRefused: Bool) async throws {
+    let job = """
+      {"ID": "db", "Version": 0, "Stable": \(isStable),
+       "TaskGroups": [{"Name": "g", "Count": 2, "Volumes": {"v": {"Type": "host", "Source": "data", "PerAlloc": true}}}]}
+      """
+    let folder = try TemporaryFolder(files: [
+      "data.hcl": "type = \"host\"\nname = \"data[\(index)]\"\nplugin_id = \"mkdir\"", "db.json": #"{"Job": \#(job)}"#,
+    ])
+    let answers: [String: [FakeAgent.Answer]] = [
+      "GET /v1/namespace/default": ["{}"], "GET /v1/volumes": ["[]"], "GET /v1/job/db": [.init(job)],
+      "PUT /v1/job/db/plan": [#"{"Diff": {"Type": "Edited"}}"#],
+      "GET /v1/job/db/versions": [.init(#"{"Versions": [\#(job)]}"#)],
+      "GET /v1/job/db/allocations": [#"[{"Name": "db.g[0]", "TaskGroup": "g", "JobVersion": 0}]"#],
+    ]
+    let (outcome, _) = try await FakeAgent.run(["apply", "-dry-run", folder.path], answers)
+
+    #expect(outcome.errors.contains("no longer exists") == isRefused, "\(outcome)")
+    #expect(outcome.output.contains("Host Volume") != isRefused, "\(outcome)")
+  }
+
   /// The volume was created on node 1 and is on node 3. Each number is the node of one file.
   @Test(arguments: [([2], true), ([1], false), ([3], false), ([2, 3], false)] as [([Int], Bool)])
   func aVolumeThatHasMovedOnGetsNoEmptyTwin(nodes: [Int], isRefused: Bool) async throws {

@@ -28,17 +28,29 @@ extension PlannedJob {
 
       // Allocations are collected after a while, but a version stays stable.
       if version.stable == true, !groups.isEmpty { return true }
-      return allocations.contains { $0.jobVersion == version.version && groups.contains($0.taskGroup) }
+      return allocations.contains { allocation in
+        allocation.jobVersion == version.version
+          && groups.contains { $0.name == allocation.taskGroup && allocation.name.hasSuffix($0.instanceSuffix) }
+      }
     }
   }
 }
 
 extension Job {
-  /// The names of the groups whose instances write to the volume.
-  fileprivate func writers(of volume: DynamicHostVolume) -> [String] {
-    taskGroups.filter { group in
-      group.count != 0
-        && group.volumes.values.contains { $0.type != "csi" && !$0.onlyReads && $0.source == volume.name }
-    }.map(\.name)
+  /// The groups whose instances write to the volume. With `per_alloc` only one instance does, whose name has that suffix.
+  fileprivate func writers(of volume: DynamicHostVolume) -> [(name: String, instanceSuffix: String)] {
+    let index: Int? = volume.name.split(separator: "[").last.flatMap { Int($0.dropLast()) }
+
+    return taskGroups.filter { $0.count != 0 }.flatMap { group in
+      group.volumes.values.compactMap { request -> (name: String, instanceSuffix: String)? in
+        guard request.type != "csi", !request.onlyReads else { return nil }
+        guard request.perAlloc else { return request.source == volume.name ? (group.name, "") : nil }
+
+        guard let index, index < group.count ?? .max, request.source(forAllocation: index) == volume.name else {
+          return nil
+        }
+        return (group.name, "[\(index)]")
+      }
+    }
   }
 }
