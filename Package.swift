@@ -452,8 +452,9 @@ let testTargets: [Target] = [
   tests(
     "Server/ServerTests",
     [
-      "ACL", "Async", "ClusterTrust", "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica",
-      "Scheduler", "Server", "ServerConnection", "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
+      "ACL", "Async", "ClusterTrust", "Codec", "Digests", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft",
+      "Replica", "Scheduler", "Server", "ServerConnection", "State", "Storage", "TLS", "TestJobfiles", "TestKit",
+      "Transport",
     ]),
 
   tests("Node/Sandbox/IsolationTests", ["Isolation", "Linux", "TestKit"]),

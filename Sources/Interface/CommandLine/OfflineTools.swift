@@ -9,13 +9,15 @@ public protocol OfflineTools: Sendable {
   func validate(_ job: Job) -> (problems: [String], warnings: [String])
 
   /// Reads a snapshot file from end to end, with all its checksums.
-  func inspectSnapshot(_ path: String) throws -> SnapshotInspection
+  func inspectSnapshot(_ path: String, passphrase: [UInt8]?) throws -> SnapshotInspection
   /// A snapshot file of at most `limit` bytes, as the servers restore it.
-  func restorableSnapshot(_ path: String, limit: Int) throws -> (bytes: [UInt8], hasKeyRing: Bool)
+  func restorableSnapshot(_ path: String, limit: Int, passphrase: [UInt8]?) throws -> (
+    bytes: [UInt8], needsPassphrase: Bool
+  )
   /// The records of a snapshot file, without secrets: all, or those that `isWanted` selects.
-  func snapshotState(_ path: String, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue
+  func snapshotState(_ path: String, passphrase: [UInt8]?, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue
   /// Removes the secrets from a snapshot file.
-  func redactSnapshot(_ path: String) throws
+  func redactSnapshot(_ path: String, passphrase: [UInt8]?) throws
 
   /// How far a stopped server's log goes.
   func logSummary(ofServer dataDirectory: String) throws -> LogSummary

@@ -11,17 +11,24 @@ struct AgentTools: OfflineTools {
     StandaloneChecks.validate(job, driverFindings: DriverAdmission.findings)
   }
 
-  func inspectSnapshot(_ path: String) throws -> SnapshotInspection { try SnapshotTool.inspect(path) }
-
-  func restorableSnapshot(_ path: String, limit: Int) throws -> (bytes: [UInt8], hasKeyRing: Bool) {
-    try SnapshotTool.restorable(path, limit: limit)
+  func inspectSnapshot(_ path: String, passphrase: [UInt8]?) throws -> SnapshotInspection {
+    try SnapshotTool.inspect(path, passphrase: passphrase)
   }
 
-  func snapshotState(_ path: String, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue {
-    try SnapshotTool.state(path, where: isWanted)
+  func restorableSnapshot(_ path: String, limit: Int, passphrase: [UInt8]?) throws -> (
+    bytes: [UInt8], needsPassphrase: Bool
+  ) {
+    try SnapshotTool.restorable(path, limit: limit, passphrase: passphrase)
   }
 
-  func redactSnapshot(_ path: String) throws { try SnapshotTool.redact(path) }
+  func snapshotState(_ path: String, passphrase: [UInt8]?, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue
+  {
+    try SnapshotTool.state(path, passphrase: passphrase, where: isWanted)
+  }
+
+  func redactSnapshot(_ path: String, passphrase: [UInt8]?) throws {
+    try SnapshotTool.redact(path, passphrase: passphrase)
+  }
 
   func logSummary(ofServer dataDirectory: String) throws -> LogSummary { try LogTool.summary(ofServer: dataDirectory) }
 

@@ -387,17 +387,13 @@ import Testing
       try #require(!old.isEmpty)
       let saved = "\(scratch.folder)/saved.snap"
       try await leader.succeeds("operator", "snapshot", "save", saved)
-      let kept = try Files.readText("\(leader.dataFolder)/server/variables.key")
       try await others[0].succeeds("operator", "root", "keyring", "rotate", "-full")
       for key in old { try await others[1].succeeds("operator", "root", "keyring", "remove", key) }
       let new = try await keys(leader)
       try #require(new.count == 1 && !old.contains(new[0]), "\(old) \(new)")
-      // An earlier state needs the key of its time, and one server that is given it is enough.
+      // An earlier state brings the key of its time.
       let restored = try await leader.serai("operator", "snapshot", "restore", saved)
-      try #require(restored.code == 0 && restored.errors.contains("1 of the variables can't be read"), "\(restored)")
-      let file = "\(others[0].dataFolder)/server/variables.key"
-      try Files.replace(file, with: Array((try Files.readText(file) + kept).utf8))
-      try await others[0].restart()
+      try #require(restored.code == 0 && restored.errors.isEmpty, "\(restored)")
       for server in group.servers {
         try #require(try await server.succeeds("var", "get", "-item=user", "app/db") == "me")
       }

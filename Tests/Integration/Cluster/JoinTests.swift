@@ -152,7 +152,7 @@ import Testing
     }
   }
 
-  @Test func aRestoreBringsBackTheCA() async throws {
+  @Test(arguments: [true, false]) func aRestoreBringsBackTheCA(isSealed: Bool) async throws {
     try await withMachines(2) { scratch, machines in
       let (first, worker) = (machines[0], machines[1])
       let token = try #require(try await first.setup("found", "-servers", "1").joinTokens.first)
@@ -160,7 +160,8 @@ import Testing
       try await worker.join(token)
       try await first.waitForNodes(machines)
       let passphrase = try scratch.write("passphrase", "long enough")
-      try await first.succeeds("operator", "snapshot", "save", "-passphrase-file", passphrase, "backup.snap")
+      let flag = isSealed ? "-passphrase-file=\(passphrase)" : "--"
+      try await first.succeeds("operator", "snapshot", "save", flag, "backup.snap")
 
       try await first.stop()
       try Files.removeTree(first.dataFolder + "/server")
@@ -168,7 +169,7 @@ import Testing
       try await worker.start()
       try await worker.waitForLog("lack the CA")
 
-      try await first.succeeds("operator", "snapshot", "restore", "-passphrase-file", passphrase, "backup.snap")
+      try await first.succeeds("operator", "snapshot", "restore", flag, "backup.snap")
       try await worker.waitForLog(" registered")
     }
   }

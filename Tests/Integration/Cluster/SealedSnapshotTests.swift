@@ -29,18 +29,28 @@ import Testing
       #expect(short.errors.contains("at least 8 bytes") && !Files.exists(file), "\(short)")
       let passphrase = try scratch.write("passphrase", "correct horse\n")
       try await named.succeeds("operator", "snapshot", "save", "-passphrase-file", passphrase, file)
-      #expect(try await named.succeeds("operator", "snapshot", "inspect", file).contains("sealed"))
-      #expect(try !Files.read(file).contains([UInt8](repeating: 9, count: 32)))
+      #expect(
+        try await named.succeeds("operator", "snapshot", "inspect", "-passphrase-file", passphrase, file).contains(
+          "= sealed"))
+      let plain = scratch.folder + "/plain.snap"
+      try await named.succeeds("operator", "snapshot", "save", plain)
+      for path in [file, plain] { #expect(try !Files.read(path).contains([UInt8](repeating: 9, count: 32))) }
+      #expect(try Files.read(plain).contains(Array("second".utf8)))
+      #expect(try !Files.read(file).contains(Array("second".utf8)))
       try await named.terminate()
 
       let new = try await server(scratch, "new")
       let wrong = try await new.serai(
         "operator", "snapshot", "restore", "-passphrase-file", try scratch.write("wrong", "wrong horse"), file)
       #expect(wrong.code == 1 && wrong.errors.contains("does not open"), "\(wrong)")
-      #expect(try await new.get("/v1/vars").arrayValue?.isEmpty == true)
       let without = try await new.serai("operator", "snapshot", "restore", file)
-      #expect(
-        without.errors.contains("3 of the variables") && without.errors.contains("-passphrase-file"), "\(without)")
+      #expect(without.code == 1 && without.errors.contains("is sealed: give its passphrase"), "\(without)")
+      let partial = try await new.serai("operator", "snapshot", "restore", plain)
+      #expect(partial.code == 1 && partial.errors.contains("1 of its variables"), "\(partial)")
+      #expect(try await new.get("/v1/vars").arrayValue?.isEmpty == true)
+      let forced = try await new.serai("operator", "snapshot", "restore", "-force", plain)
+      #expect(forced.code == 0 && forced.errors.contains("1 of the variables can't be read"), "\(forced)")
+
       let windows = try scratch.write("windows", "\u{FEFF}correct horse\r\n")
       let with = try await new.serai("operator", "snapshot", "restore", "-passphrase-file", windows, file)
       #expect(with.code == 0 && with.errors.isEmpty, "\(with)")
@@ -49,12 +59,12 @@ import Testing
         #expect(try await new.get("/v1/var/\(path)")["Items"]?["word"]?.stringValue == word)
       }
 
-      try await new.succeeds("operator", "snapshot", "redact", file)
+      try await new.succeeds("operator", "snapshot", "redact", "-passphrase-file", passphrase, file)
       #expect(try await new.succeeds("operator", "snapshot", "inspect", file).contains("absent"))
     }
   }
 
-  @Test func onlyAManagementTokenGetsTheKeys() async throws {
+  @Test func aBackupTokenCanSeal() async throws {
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .server, settings: "acl { enabled = true }")
       try await agent.start()
@@ -66,12 +76,12 @@ import Testing
       var backup = Operator(agent: agent, token: token.filter { !$0.isWhitespace })
       try await backup.succeeds("operator", "snapshot", "save", "plain.snap")
       backup.environment = ["SERAI_SNAPSHOT_PASSPHRASE": "correct horse"]
-      let refused = try await backup.run(["operator", "snapshot", "save", "sealed.snap"])
-      #expect(refused.code == 1 && refused.errors.contains("management"), "\(refused)")
+      try await backup.succeeds("operator", "snapshot", "save", "sealed.snap")
+      #expect(try await backup.succeeds("operator", "snapshot", "inspect", "sealed.snap").contains("= sealed"))
     }
   }
 
-  @Test func aKeyFileInANewDataDirectoryIsTaken() async throws {
+  @Test func aPlainSnapshotRestoresTheVariablesOnANewServer() async throws {
     try await Scratch.with { scratch in
       let old = try await server(scratch, "old")
       try await old.succeeds("var", "put", "secret", "word=one")
@@ -79,11 +89,7 @@ import Testing
       try await old.succeeds("operator", "snapshot", "save", file)
       try await old.terminate()
 
-      let new = try Agent(scratch, .server, label: "new")
-      try Files.makeDirectories(new.dataFolder + "/server")
-      try Files.replace(
-        new.dataFolder + "/server/variables.key", with: try Files.read(old.dataFolder + "/server/variables.key"))
-      try await new.start()
+      let new = try await server(scratch, "new")
       let restored = try await new.serai("operator", "snapshot", "restore", file)
       #expect(restored.code == 0 && restored.errors.isEmpty, "\(restored)")
       #expect(try await new.get("/v1/var/secret")["Items"]?["word"] == "one")

@@ -4,6 +4,19 @@ public import Codec
 
 /// What a snapshot's file says of itself.
 public struct SnapshotInspection: Sendable {
+  /// How a file carries the keys of the variables and of the cluster's CA.
+  public enum KeyRing: String, Sendable {
+    case absent
+    case unsealed
+    /// A passphrase seals the whole file.
+    case sealed
+    /// A passphrase seals the keys and nothing else.
+    case sealedAlone = "sealed, but the state is not"
+
+    /// Whether only a passphrase opens the keys.
+    public var needsPassphrase: Bool { self == .sealed || self == .sealedAlone }
+  }
+
   /// The last entry of the log that it contains.
   public var index: UInt64
   /// The term of that entry.
@@ -20,13 +33,13 @@ public struct SnapshotInspection: Sendable {
   public var counts: [(kind: String, count: Int)]
   /// The members of the cluster that it was taken in.
   public var members: [String]
-  /// Whether it carries the key ring, sealed by a passphrase.
-  public var hasKeyRing: Bool
+  /// How it carries the keys.
+  public var keyRing: KeyRing
 
   /// All its fields.
   public init(
     index: UInt64, term: UInt64, size: UInt64, checksum: UInt64, version: UInt64, stateIndex: UInt64,
-    counts: [(kind: String, count: Int)], members: [String], hasKeyRing: Bool
+    counts: [(kind: String, count: Int)], members: [String], keyRing: KeyRing
   ) {
     self.index = index
     self.term = term
@@ -36,7 +49,7 @@ public struct SnapshotInspection: Sendable {
     self.stateIndex = stateIndex
     self.counts = counts
     self.members = members
-    self.hasKeyRing = hasKeyRing
+    self.keyRing = keyRing
   }
 }
 

@@ -79,7 +79,7 @@ let operatorRoutes: [Route] = [
   Route([.put, .post], "/v1/operator/snapshot", .leader, .management) { request, context in
     guard !request.http.body.isEmpty else { throw APIError.badRequest("the body is to be a snapshot") }
     let (index, unreadable) = try await context.theServer().snapshots.restoreSnapshot(
-      request.http.body, passphrase: try passphrase(request))
+      request.http.body, passphrase: try passphrase(request), force: try request.flag("force"))
     // The body is documented to be empty.
     var headers = request.indexHeaders(index)
     if unreadable > 0 { headers["X-Serai-Unreadable-Variables"] = "\(unreadable)" }
@@ -153,10 +153,9 @@ let operatorRoutes: [Route] = [
   },
 ]
 
-/// The passphrase that seals or opens a snapshot's key ring. It travels in a header, because URLs are logged.
+/// The passphrase that seals or opens a snapshot. It travels in a header, because URLs are logged.
 private func passphrase(_ request: APIRequest) throws(APIError) -> [UInt8]? {
   guard let text = request.http.headers["X-Serai-Passphrase"] else { return nil }
-  try request.require(.management)
   guard let decoded = Blob(base64: text) else { throw .badRequest("X-Serai-Passphrase must be in base64") }
   return decoded.bytes
 }

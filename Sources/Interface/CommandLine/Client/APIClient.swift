@@ -156,8 +156,10 @@ struct APIClient: Sendable {
   }
 
   /// A PUT of bytes; what the agent says beside its answer.
-  func send(_ path: String, bytes: [UInt8], headers: [(String, String)] = []) throws -> HTTPHeaders {
-    var request = request(.put, path, [:], nil, body: bytes)
+  func send(_ path: String, _ query: [String: String] = [:], bytes: [UInt8], headers: [(String, String)] = []) throws
+    -> HTTPHeaders
+  {
+    var request = request(.put, path, query, nil, body: bytes)
     for (name, value) in headers { request.headers[name] = value }
     request.headers["Content-Type"] = "application/octet-stream"
     return try perform(request).headers

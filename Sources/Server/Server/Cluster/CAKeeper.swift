@@ -38,7 +38,9 @@ struct CAKeeper: Subsystem {
       do {
         // A cluster that is closing must not make a CA while it may yet find a region that has one.
         if raftStatus.isLeading, gate.mode == .closed || gate.mode == .closing && knowsPool { try await storeCA() }
-        if let stored = try decrypt(reader.clusterCA), stored != gate.ca { try await gate.adopt(stored) }
+        if let stored = try Self.decrypt(reader.clusterCA, with: keyring), stored != gate.ca {
+          try await gate.adopt(stored)
+        }
         if gate.mode == .closing, knowsPool, gate.ca != nil, serversWithoutCA.isEmpty {
           try await gate.close()
           logger.info("every server has the cluster's CA: RPC uses TLS, and new machines need a join token")
@@ -81,10 +83,10 @@ struct CAKeeper: Subsystem {
   private func storeCA() async throws {
     guard raftStatus.supportsClusterTrust else { return }
     let stored = reader.clusterCA
-    var readable = try decrypt(stored)
+    var readable = try Self.decrypt(stored, with: keyring)
     if stored != nil, readable == nil {
       await keyring.fetchKeys()
-      readable = try decrypt(stored)
+      readable = try Self.decrypt(stored, with: keyring)
     }
 
     // Regions that close together take the CA of the first by name.
@@ -125,7 +127,7 @@ struct CAKeeper: Subsystem {
   }
 
   /// Nil if there is no record, or no key of this server decrypts it.
-  private func decrypt(_ stored: StoredClusterCA?) throws -> ClusterCA? {
+  static func decrypt(_ stored: StoredClusterCA?, with keyring: Keyring) throws -> ClusterCA? {
     guard let stored else { return nil }
     for cipher in keyring.openingCiphers {
       if let key = try cipher.open(stored.sealed.bytes, Self.sealingContext) { return try ClusterCA(key: key) }

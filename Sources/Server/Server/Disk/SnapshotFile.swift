@@ -1,69 +1,103 @@
 internal import Codec
+internal import Model
 internal import Raft
 internal import Replica
 internal import State
 internal import Storage
 
 /// What a stored snapshot holds: the state's pieces, and behind them one of the server's own that says who the members of
-/// the cluster were. A saved one may end with a piece that holds the sealed key ring.
+/// the cluster were. A saved one may end with a piece that holds the key ring, and may be under a `SnapshotSeal`.
 enum SnapshotFile {
   /// No item of the state has this tag, and `StateDecoder` passes over items that it does not know.
   private static let tag = 200
-  /// Nor this one.
-  private static let keyRingTag: Int = 201
+  /// Nor these. The first is for the key ring of 0.5, which sealed nothing else.
+  private static let lockedKeyRingTag: Int = 201
+  private static let keyRingTag: Int = 202
 
   /// A snapshot that was read from end to end.
   struct Contents: Sendable {
     let state: State
     /// Nil in a snapshot that a serai wrote which knew one server only.
     let membership: (index: UInt64, membership: Membership)?
-    /// Nil unless it was saved with a passphrase.
-    let keyRing: SealedKeyRing?
+    let keyRing: SnapshotInspection.KeyRing
+    /// Empty if it has none, or if they need a passphrase that was not given.
+    let keys: [Blob]
   }
 
   /// Writes a server's snapshot. Blocks on the disk.
   static func write(_ order: SnapshotOrder, to store: SnapshotStore) throws(StorageError) -> Snapshot {
-    try write(order, nil, with: SnapshotWriter(at: LogPosition(order.position), in: store))
-  }
-
-  /// Writes a saved state in the place of what is at `path`, whole or not at all. Blocks on the disk.
-  static func save(_ order: SnapshotOrder, keyRing: SealedKeyRing? = nil, to path: String) throws(StorageError)
-    -> Snapshot
-  {
-    try write(order, keyRing, with: SnapshotWriter(at: LogPosition(order.position), savingTo: path))
-  }
-
-  private static func write(_ order: SnapshotOrder, _ keyRing: SealedKeyRing?, with writer: consuming SnapshotWriter)
-    throws(StorageError)
-    -> Snapshot
-  {
-    var encoder = StateEncoder(order.reader)
-    while let chunk = encoder.next() { try writer.write(chunk) }
-    try writer.write(encode(order.membershipIndex, order.membership))
-    if let keyRing { try writer.write(item(keyRingTag, Binary.encode(keyRing))) }
+    var writer = try SnapshotWriter(at: LogPosition(order.position), in: store)
+    try forEachPiece(of: order) { piece throws(StorageError) in try writer.write(piece) }
     let (size, checksum) = try writer.finish()
     return Snapshot(
       position: order.position, membership: order.membership, membershipIndex: order.membershipIndex, size: size,
       checksum: checksum)
   }
 
+  /// Writes a saved state in the place of what is at `path`, whole or not at all. Blocks on the disk.
+  /// - Returns: its size.
+  static func save(_ order: SnapshotOrder, keys: [Blob] = [], passphrase: [UInt8]? = nil, to path: String) throws
+    -> UInt64
+  {
+    var seal = try passphrase.map { try SnapshotSeal(passphrase: $0) }
+    var writer = try SnapshotWriter(at: LogPosition(order.position), savingTo: path)
+    try writer.write(seal?.opening ?? [])
+
+    try forEachPiece(of: order) { piece in try writer.write(try seal?.seal(piece) ?? piece) }
+    if !keys.isEmpty {
+      let piece = item(keyRingTag, Binary.encode(VariableKeyRing(keys)))
+      try writer.write(try seal?.seal(piece) ?? piece)
+    }
+    try writer.write(try seal?.seal([]) ?? [])
+    return try writer.finish().size
+  }
+
+  private static func forEachPiece<Failure>(of order: SnapshotOrder, _ take: ([UInt8]) throws(Failure) -> Void)
+    throws(Failure)
+  {
+    var encoder = StateEncoder(order.reader)
+    while let chunk = encoder.next() { try take(chunk) }
+    try take(encode(order.membershipIndex, order.membership))
+  }
+
   /// Reads a snapshot. Blocks on the disk.
-  static func read(_ description: SnapshotDescription) throws -> Contents {
+  static func read(_ description: SnapshotDescription, passphrase: [UInt8]? = nil) throws -> Contents {
     var reader = try SnapshotReader(description)
     var decoder = StateDecoder()
     var membership: (UInt64, Membership)?
-    var sealed: SealedKeyRing?
-    while let chunk = try reader.next() {
+    var keyRing: SnapshotInspection.KeyRing = .absent
+    var encodedKeys: [UInt8]?
+
+    var next = try reader.next()
+    var seal = try next.flatMap { try SnapshotSeal(opening: $0, passphrase: passphrase) }
+    if seal != nil { next = try reader.next() }
+
+    while let stored = next {
+      next = try reader.next()
+      guard let chunk = seal == nil ? stored : try seal?.open(stored) else { continue }
       try decoder.add(chunk)
       if let found = decode(chunk) { membership = found }
-      if let found = keyRing(in: chunk) { sealed = found }
+      if let found = payload(of: chunk, tag: keyRingTag) { (keyRing, encodedKeys) = (.unsealed, found) }
+      if let found = payload(of: chunk, tag: lockedKeyRingTag) {
+        let lock = try Binary.decode(SnapshotSeal.Lock.self, from: found)
+        keyRing = .sealedAlone
+        encodedKeys = try passphrase.map { try SnapshotSeal.keyRing(in: lock, passphrase: $0) }
+      }
     }
-    return Contents(state: try decoder.finish(), membership: membership, keyRing: sealed)
+    if seal?.hasEnded == false { throw SnapshotSeal.alteration }
+
+    return Contents(
+      state: try decoder.finish(), membership: membership, keyRing: seal == nil ? keyRing : .sealed,
+      keys: try encodedKeys.map(keys(in:)) ?? [])
   }
 
-  /// The sealed key ring, if this is its piece.
-  private static func keyRing(in chunk: [UInt8]) -> SealedKeyRing? {
-    payload(of: chunk, tag: keyRingTag).flatMap { try? Binary.decode(SealedKeyRing.self, from: $0) }
+  private static func keys(in encoded: [UInt8]) throws -> [Blob] {
+    let keys: [Blob] = try Binary.decode(VariableKeyRing.self, from: encoded).keys
+    // A key of another length in a server's key file would keep it from starting.
+    guard keys.allSatisfy({ $0.bytes.count == 32 }) else {
+      throw ServerError(.invalid, "the snapshot's key ring has keys of an unknown kind: use the serai that saved it")
+    }
+    return keys
   }
 
   private static func encode(_ index: UInt64, _ membership: Membership) -> [UInt8] {

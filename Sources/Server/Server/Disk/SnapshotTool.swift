@@ -9,9 +9,9 @@ internal import Storage
 public enum SnapshotTool {
   /// Reads a file from end to end, with all its checksums.
   /// - Throws: `ServerError` saying what is wrong with it.
-  public static func inspect(_ path: String) throws(ServerError) -> SnapshotInspection {
+  public static func inspect(_ path: String, passphrase: [UInt8]? = nil) throws(ServerError) -> SnapshotInspection {
     try read(path) { description in
-      let contents = try SnapshotFile.read(description)
+      let contents = try SnapshotFile.read(description, passphrase: passphrase)
       let (size, checksum) = try SnapshotSource(path).measure()
       let state = contents.state.reader
       return SnapshotInspection(
@@ -19,40 +19,45 @@ public enum SnapshotTool {
         version: SnapshotFormat.version, stateIndex: state.index,
         counts: state.rowCounts,
         members: contents.membership?.membership.members.map { MemberAddress($0.address).address } ?? [],
-        hasKeyRing: contents.keyRing != nil)
+        keyRing: contents.keyRing)
     }
   }
 
   /// A file as `Server.restoreSnapshot` takes it.
   /// - Parameter limit: in bytes.
   /// - Throws: `ServerError` saying what is wrong with it.
-  public static func restorable(_ path: String, limit: Int) throws(ServerError) -> (bytes: [UInt8], hasKeyRing: Bool) {
-    let inspection: SnapshotInspection = try inspect(path)
+  public static func restorable(_ path: String, limit: Int, passphrase: [UInt8]? = nil) throws(ServerError) -> (
+    bytes: [UInt8], needsPassphrase: Bool
+  ) {
+    let inspection: SnapshotInspection = try inspect(path, passphrase: passphrase)
     let size: UInt64 = inspection.size
     guard size <= limit else {
       throw ServerError(.invalid, "\(path) has \(size) bytes, but at most \(limit) can be restored")
     }
     return try read(path) { _ in
       var source = try SnapshotSource(path)
-      return (try source.read(Int(size)), inspection.hasKeyRing)
+      return (try source.read(Int(size)), inspection.keyRing.needsPassphrase)
     }
   }
 
   /// The records of a snapshot as JSON, without secrets. Of variables only the paths are shown.
   /// - Parameter isWanted: selects records; nil for all.
   /// - Throws: `ServerError` saying what is wrong with the file.
-  public static func state(_ path: String, where isWanted: ((any Record) -> Bool)? = nil) throws(ServerError)
+  public static func state(_ path: String, passphrase: [UInt8]? = nil, where isWanted: ((any Record) -> Bool)? = nil)
+    throws(ServerError)
     -> JSONValue
   {
-    try read(path) { description in .object(try SnapshotFile.read(description).state.reader.printed(where: isWanted)) }
+    try read(path) { description in
+      .object(try SnapshotFile.read(description, passphrase: passphrase).state.reader.printed(where: isWanted))
+    }
   }
 
-  /// Puts the same snapshot without its secrets (`StateReader.withoutSecrets`) and without a key ring in the place of a file,
-  /// whole or not at all.
+  /// Puts the same snapshot without its secrets (`StateReader.withoutSecrets`) and without key ring or seal in the place of a
+  /// file, whole or not at all.
   /// - Throws: `ServerError` saying what is wrong with the file, which then is as it was.
-  public static func redact(_ path: String) throws(ServerError) {
+  public static func redact(_ path: String, passphrase: [UInt8]? = nil) throws(ServerError) {
     try read(path) { description in
-      let contents = try SnapshotFile.read(description)
+      let contents = try SnapshotFile.read(description, passphrase: passphrase)
       _ = try SnapshotFile.save(
         SnapshotOrder(
           position: Position(description.position), reader: contents.state.reader.withoutSecrets(),

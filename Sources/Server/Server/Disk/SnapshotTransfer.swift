@@ -9,16 +9,18 @@ internal import Storage
 /// Snapshots that leave the server, or come back to it, as files of their own.
 extension ServerDisk {
   /// Writes a saved state beside the snapshots.
-  func export(_ order: SnapshotOrder, keyRing: SealedKeyRing? = nil) async throws -> (file: TemporaryFile, size: UInt64)
-  {
+  func export(_ order: SnapshotOrder, keys: [Blob], passphrase: [UInt8]?) async throws -> (
+    file: TemporaryFile, size: UInt64
+  ) {
     let file = TemporaryFile(path(for: "export"))
-    return (file, try await blocking { try SnapshotFile.save(order, keyRing: keyRing, to: file.path).size })
+    return (
+      file, try await blocking { try SnapshotFile.save(order, keys: keys, passphrase: passphrase, to: file.path) }
+    )
   }
 
-  /// Returns the pieces that restore a snapshot's file at `now`, and its key ring if it has one.
+  /// Reads a snapshot's file.
   /// - Throws: `ServerError` for a file that is none, or not whole; `ServerError` naming what to do.
-  func pieces(of file: [UInt8], restoredAt now: Timestamp) async throws -> (pieces: [[UInt8]], keyRing: SealedKeyRing?)
-  {
+  func contents(of file: [UInt8], passphrase: [UInt8]?) async throws -> SnapshotFile.Contents {
     try await blocking { [copy = TemporaryFile(path(for: "import"))] in
       // A database is none either: SQLite is not given files that come over the network.
       guard let position = SnapshotFormat.position(inHeader: file) else {
@@ -33,9 +35,10 @@ extension ServerDisk {
             + "choose another leader with `serai operator raft transfer-leadership`")
       }
 
-      let contents: SnapshotFile.Contents
       do {
-        contents = try SnapshotFile.read(SnapshotDescription(position: position, path: copy.path))
+        return try SnapshotFile.read(SnapshotDescription(position: position, path: copy.path), passphrase: passphrase)
+      } catch let error as ServerError {
+        throw error
       } catch let error as StorageError where error.reason == .corrupt {
         // It came like that: what the store advises against is a bad disk here.
         throw ServerError(
@@ -45,11 +48,16 @@ extension ServerDisk {
       } catch {
         throw ServerError(.invalid, "failed to restore the snapshot: \(error)")
       }
+    }
+  }
 
+  /// Returns the pieces that restore a snapshot at `now`.
+  func pieces(of contents: SnapshotFile.Contents, restoredAt now: Timestamp) async throws -> [[UInt8]] {
+    try await blocking {
       var encoder = StateEncoder(try contents.state.withIndexAdvanced(to: now).reader)
       var pieces: [[UInt8]] = []
       while let piece = encoder.next() { pieces.append(piece) }
-      return (pieces, contents.keyRing)
+      return pieces
     }
   }
 }

@@ -1,6 +1,7 @@
 internal import Codec
 internal import Linux
 internal import Log
+internal import Model
 internal import Replica
 internal import State
 
@@ -36,19 +37,20 @@ public struct SnapshotEndpoints: Subsystem {
   }
 
   /// Takes a snapshot of the state as it is durable now.
-  /// - Parameter passphrase: adds the keys of variables, sealed by it.
+  ///
+  /// It carries the keys that the servers have made, or it could not restore the variables and the cluster's CA. They add little
+  /// to what its tokens give. The keys of `variables_key_file` are kept apart on purpose, and go only into a sealed file.
+  /// - Parameter passphrase: seals the whole file.
   public func saveSnapshot(passphrase: [UInt8]? = nil) async throws -> SavedSnapshot {
     // Before and after: a key may be removed or added while the state is taken.
     let earlierKeys: [Blob] = allVariableKeys
     let order = try await core.snapshotOrder()
-    var sealedKeys: SealedKeyRing?
-    if let passphrase {
-      // Another server may have a key from its operator that has not come here yet.
-      _ = await variables.unreadableVariables()
-      let keys: [Blob] = earlierKeys + allVariableKeys.filter { !earlierKeys.contains($0) }
-      sealedKeys = try await disk.blocking { try SealedKeyRing(keys, passphrase: passphrase) }
-    }
-    let exported = try await disk.export(order, keyRing: sealedKeys)
+    // Another server may have a key from its operator that has not come here yet.
+    _ = await undecryptable(in: order.reader)
+
+    var keys: [Blob] = earlierKeys + allVariableKeys.filter { !earlierKeys.contains($0) }
+    if passphrase == nil { keys.removeAll(where: configuration.namedVariableKeys.contains) }
+    let exported = try await disk.export(order, keys: keys, passphrase: passphrase)
     return SavedSnapshot(size: exported.size, index: order.reader.index, file: exported.file, disk: disk)
   }
 
@@ -56,18 +58,17 @@ public struct SnapshotEndpoints: Subsystem {
   /// snapshot was taken is gone, the restoration's own entries apart.
   /// - Parameters:
   ///   - file: the whole of what `saveSnapshot` sent.
-  ///   - passphrase: opens the snapshot's key ring, whose keys are added to the cluster's.
+  ///   - passphrase: opens a sealed snapshot.
+  ///   - force: restores it even if no server can decrypt some of it.
   /// - Returns: the index of the state that is in force, and how many of its variables no server that answers can decrypt.
-  public func restoreSnapshot(_ file: [UInt8], passphrase: [UInt8]? = nil) async throws -> (
+  public func restoreSnapshot(_ file: [UInt8], passphrase: [UInt8]? = nil, force: Bool = false) async throws -> (
     index: UInt64, unreadableVariables: Int
   ) {
-    let (pieces, sealedKeys) = try await disk.pieces(of: file, restoredAt: now)
-    if let passphrase { try await adopt(sealedKeys, passphrase: passphrase) }
+    let (pieces, unreadable) = try await prepare(file, passphrase: passphrase, force: force)
     let id = Identifier.random()
     do {
       let index = try await restore(pieces, id)
       logger.warn("restored the state from a snapshot", ["index": "\(index)", "bytes": "\(file.count)"])
-      let unreadable = await variables.unreadableVariables()
       if unreadable > 0 {
         logger.warn("no reachable server has the encryption key of some variables", ["variables": "\(unreadable)"])
       }
@@ -83,15 +84,40 @@ public struct SnapshotEndpoints: Subsystem {
 
   private var allVariableKeys: [Blob] { configuration.namedVariableKeys + (keyring.variableKeys?.ring.keys ?? []) }
 
+  /// Adopts a snapshot's keys and checks that all of it can be decrypted. The decoded state is freed when this returns.
+  private func prepare(_ file: [UInt8], passphrase: [UInt8]?, force: Bool) async throws -> (
+    pieces: [[UInt8]], unreadableVariables: Int
+  ) {
+    let contents = try await disk.contents(of: file, passphrase: passphrase)
+    try await adopt(contents.keys)
+
+    let (count, lacksCA) = await undecryptable(in: contents.state.reader)
+    let losses = (count > 0 ? ["\(count) of its variables"] : []) + (lacksCA ? ["the cluster's CA"] : [])
+    guard losses.isEmpty || force else {
+      let advice: String =
+        contents.keyRing == .sealedAlone && passphrase == nil
+        ? "Give its passphrase with -passphrase-file"
+        : "Add the key to server/variables.key in one server's data directory, or to the file of variables_key_file, "
+          + "and restart that server"
+      throw ServerError(
+        .invalid,
+        "the snapshot was not restored, because no server that answers has the key of "
+          + "\(losses.joined(separator: " and ")). \(advice). To restore only the rest, add -force")
+    }
+    return (try await disk.pieces(of: contents, restoredAt: now), count)
+  }
+
+  /// What no server that answers can decrypt in a state.
+  private func undecryptable(in state: StateReader) async -> (variables: Int, ca: Bool) {
+    func lacksCA() -> Bool { state.clusterCA != nil && (try? CAKeeper.decrypt(state.clusterCA, with: keyring)) == nil }
+
+    if lacksCA() { await keyring.fetchKeys() }
+    return (await variables.unreadableVariables(in: state), lacksCA())
+  }
+
   /// Returns when a majority has the keys on disk, so that the restored state never exists without them. They only decrypt.
-  private func adopt(_ sealedKeys: SealedKeyRing?, passphrase: [UInt8]) async throws {
-    guard let sealedKeys else {
-      throw ServerError(.invalid, "the snapshot carries no key ring: restore it without a passphrase")
-    }
-    let known: [Blob] = configuration.namedVariableKeys
-    let keys: [Blob] = try await disk.blocking { try sealedKeys.open(passphrase: passphrase) }.filter {
-      !known.contains($0)
-    }
+  private func adopt(_ carried: [Blob]) async throws {
+    let keys: [Blob] = carried.filter { !configuration.namedVariableKeys.contains($0) }
     if keys.isEmpty { return }
     guard let variableKeys = keyring.variableKeys else {
       throw ServerError(.unavailable, "this server has no store for encryption keys")

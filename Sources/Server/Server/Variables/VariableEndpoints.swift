@@ -199,8 +199,8 @@ public struct VariableEndpoints: Subsystem {
   }
 
   /// How many variables no server that answers has the key of: those of a state from before the key was removed.
-  func unreadableVariables() async -> Int {
-    let variables = reader.variables
+  func unreadableVariables(in state: StateReader) async -> Int {
+    let variables = state.variables
     func unreadable() -> Int { variables.filter { (try? opened($0.1.value)) == nil }.count }
     let ours = unreadable()
     guard ours > 0 else { return 0 }

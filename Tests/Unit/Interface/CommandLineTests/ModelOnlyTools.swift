@@ -15,10 +15,13 @@ struct ModelOnlyTools: OfflineTools {
     return (findings.errors.map(\.description), findings.warnings.map(\.description))
   }
 
-  func inspectSnapshot(_ path: String) throws -> SnapshotInspection { throw refusal }
-  func restorableSnapshot(_ path: String, limit: Int) throws -> (bytes: [UInt8], hasKeyRing: Bool) { throw refusal }
-  func snapshotState(_ path: String, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue { throw refusal }
-  func redactSnapshot(_ path: String) throws { throw refusal }
+  func inspectSnapshot(_ path: String, passphrase: [UInt8]?) throws -> SnapshotInspection { throw refusal }
+  func restorableSnapshot(_ path: String, limit: Int, passphrase: [UInt8]?) throws -> (
+    bytes: [UInt8], needsPassphrase: Bool
+  ) { throw refusal }
+  func snapshotState(_ path: String, passphrase: [UInt8]?, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue
+  { throw refusal }
+  func redactSnapshot(_ path: String, passphrase: [UInt8]?) throws { throw refusal }
   func logSummary(ofServer dataDirectory: String) throws -> LogSummary { throw refusal }
   func logEntries(ofServer dataDirectory: String, _ take: (JSONValue) -> Void) throws { throw refusal }
   func logState(ofServer dataDirectory: String, through last: Int64) throws -> JSONValue { throw refusal }

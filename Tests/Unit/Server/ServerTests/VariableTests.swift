@@ -209,7 +209,7 @@ import Testing
         make: {
           self.made.withLock { made in
             made += 1
-            return Blob([made])
+            return Blob([UInt8](repeating: made, count: 32))
           }
         }, identify: { Identifier(high: UInt64($0.bytes[0]), low: 1) },
         cipher: { keys in
@@ -229,7 +229,7 @@ import Testing
     #expect(file.ring.withLock { $0 }.keys.isEmpty)
     _ = try await set(first, "a", ["k": "v"])
     let made = file.ring.withLock { $0 }
-    #expect(made.keys == [Blob([1])] && made.activeSince == first.clock.now.nanoseconds)
+    #expect(made.keys == [Blob([UInt8](repeating: 1, count: 32))] && made.activeSince == first.clock.now.nanoseconds)
     #expect(made.creations.map(\.time) == [made.activeSince])
     _ = try await set(first, "b", ["k": "v"])
     await first.stop()
@@ -287,8 +287,8 @@ import Testing
     try await second.remove()
   }
 
-  /// A saved state may need a key that has been removed since; whoever restores it is told.
-  @Test func aRestorationCountsTheVariablesWhoseKeyIsGone() async throws {
+  /// A saved state may need a key that has been removed since.
+  @Test func aRestorationBringsBackTheKeyOfItsVariables() async throws {
     let file = KeyFile()
     let server = try await TestServer { $0.variableKeyFile = file.file }
     for path in ["a", "b"] { _ = try await set(server, path, ["k": "old"]) }
@@ -299,7 +299,19 @@ import Testing
     #expect(try await server.server.snapshots.restoreSnapshot(snapshot).unreadableVariables == 0)
     // The state has the variables of before again, so only force removes their key.
     try await server.server.keys.removeRootKey(old.keyID, isForced: true)
-    #expect(try await server.server.snapshots.restoreSnapshot(snapshot).unreadableVariables == 2)
+
+    // Earlier releases saved no keys.
+    let keyless = server.path + "/keyless.snap"
+    _ = try SnapshotFile.save(try await server.server.snapshots.core.snapshotOrder(), to: keyless)
+    let earlier = try Files.read(keyless, limit: 64 << 20)
+    _ = try await set(server, "c", ["k": "new"])
+    let refused = await #expect(throws: ServerError.self) { try await server.server.snapshots.restoreSnapshot(earlier) }
+    #expect(refused?.message.contains("the key of 2 of its variables. Add the key") == true)
+    #expect(server.reader.variables.count == 3)
+    #expect(try await server.server.snapshots.restoreSnapshot(earlier, force: true).unreadableVariables == 2)
+
+    #expect(try await server.server.snapshots.restoreSnapshot(snapshot).unreadableVariables == 0)
+    #expect(try await server.server.snapshots.restoreSnapshot(earlier).unreadableVariables == 0)
     try await server.remove()
   }
 

@@ -42,9 +42,9 @@ let rootKeyringRemove = Command(
   summary: "Remove a key that no longer encrypts any variable",
   details: """
     Removes the key from every server, so all must be running. `list -verbose`
-    shows full key IDs. Snapshots with variables that were encrypted with the key
-    are unreadable without it: keep a copy of its line from variables.key in a
-    server's data directory for as long as you keep them.
+    shows full key IDs. Restoring a snapshot that carries the key brings it back.
+    For one whose key ring is absent, keep the key's line from variables.key in a
+    server's data directory.
     """,
   flags: [.bool("force", "Remove the key even if variables are encrypted with it. They become unreadable.")]
 ) { invocation in

@@ -29,10 +29,16 @@ private func save(
     if let failure { throw failure }
     try file.synchronizeData()
     // A connection that was cut shows here: the file's own checksums say whether it is whole.
-    guard try invocation.offline.inspectSnapshot(partial).hasKeyRing || passphrase == nil else {
-      throw CommandFailure("the server has not sealed the key ring: save without a passphrase")
+    let keyRing = try invocation.offline.inspectSnapshot(partial, passphrase: passphrase?.bytes).keyRing
+    guard keyRing.needsPassphrase || passphrase == nil else {
+      throw CommandFailure("the server has not sealed it: upgrade the server, or save without a passphrase")
     }
-    if isRedacted { try invocation.offline.redactSnapshot(partial) }
+    // It stays as it is, because the servers that wrote it could not restore it sealed.
+    if keyRing == .sealedAlone {
+      invocation.terminal.printError(
+        "Warning: the server has sealed only the keys, so the tokens in \(path) are readable: upgrade the servers")
+    }
+    if isRedacted { try invocation.offline.redactSnapshot(partial, passphrase: nil) }
     try Files.rename(partial, to: path)
     try synchronizeName(of: path)
   } catch {
@@ -64,18 +70,14 @@ private func isPeriodic(_ name: String) -> Bool {
   String(name.map { $0.isNumber ? "0" : $0 }) == "nomad-periodic-00000000-000000.snap"
 }
 
-/// Whether a snapshot has the CA by which clients know their servers. A cluster with `tls { rpc = true }` stores none.
-private func hasClusterCA(_ path: String, _ invocation: Invocation) throws -> Bool {
-  try invocation.offline.inspectSnapshot(path).counts.contains { $0.kind == "ClusterCA" && $0.count > 0 }
-}
-
 let operatorSnapshotSave = Command(
   path: ["operator", "snapshot", "save"], arguments: "[<file>]",
   summary: "Save a snapshot of the servers' state to a file",
   details: """
     The default file name is nomad-state-<time>.snap. The snapshot contains the
-    whole state, with variables and the cluster's CA encrypted. With a passphrase
-    it also carries their keys, sealed, so that this one file restores a cluster.
+    whole state and the keys of its variables and of the cluster's CA, so that this
+    one file restores a cluster. A passphrase seals all of it. Without a passphrase
+    its secrets are readable, and the keys of variables_key_file are left out.
     It has none of the data in volumes or sticky disks.
     """,
   flags: [
@@ -93,11 +95,6 @@ let operatorSnapshotSave = Command(
   let passphrase: SnapshotPassphrase? = isRedacted ? nil : try SnapshotPassphrase(invocation)
   try save(to: path, isStale: invocation.has("stale"), isRedacted: isRedacted, passphrase: passphrase, invocation)
   invocation.terminal.print("State file written to \(path)")
-  if passphrase == nil, try hasClusterCA(path, invocation) {
-    invocation.terminal.printError(
-      "Note: without -passphrase-file, new servers cannot read the cluster's CA in this file, and clients must join them anew"
-    )
-  }
   return 0
 }
 
@@ -110,31 +107,29 @@ let operatorSnapshotRestore = Command(
     stays. The instances that the snapshot knows find their sticky disks again. Other
     sticky disks stay in <alloc_dir>/rescued for a day, and required ones for good.
 
-    The file is limited to 2 GB. With its passphrase, the keys that the snapshot
-    carries are added to the cluster's, and its CA comes back.
-    """, flags: [SnapshotPassphrase.flag]
+    The file is limited to 2 GB. Its keys are added to the cluster's, and its CA comes
+    back. If the key of a variable or of the CA is missing, nothing is restored.
+    """,
+  flags: [
+    SnapshotPassphrase.flag, .bool("force", "Restore even if the key of some variables or of the CA is missing."),
+  ]
 ) { invocation in
   let path = try invocation.onlyArgument()
-  let (bytes, hasKeyRing) = try invocation.offline.restorableSnapshot(path, limit: 2 << 30)
+  let passphrase: SnapshotPassphrase? = try SnapshotPassphrase(invocation)
+  let (bytes, needsPassphrase) = try invocation.offline.restorableSnapshot(
+    path, limit: 2 << 30, passphrase: passphrase?.bytes)
   // One from the environment may be meant for other snapshots.
-  let isWanted: Bool = hasKeyRing || invocation.parsed.value(SnapshotPassphrase.flag.name) != nil
-  let passphrase: SnapshotPassphrase? = isWanted ? try SnapshotPassphrase(invocation) : nil
-  let headers = try invocation.client.send(snapshotPath, bytes: bytes, headers: passphrase?.headers ?? [])
-  invocation.terminal.print("Snapshot Restored")
-  if try hasClusterCA(path, invocation) {
-    invocation.terminal.print(
-      passphrase != nil
-        ? "The servers take the snapshot's CA, so its clients return by themselves"
-        : "Servers that lack the snapshot's keys keep their own CA: then run `serai setup join <token>` on each client")
+  if !needsPassphrase, invocation.parsed.value(SnapshotPassphrase.flag.name) != nil {
+    throw CommandFailure("\(path) is not sealed: restore it without -passphrase-file")
   }
+
+  let headers = try invocation.client.send(
+    snapshotPath, invocation.has("force") ? ["force": "true"] : [:], bytes: bytes,
+    headers: needsPassphrase ? passphrase?.headers ?? [] : [])
+  invocation.terminal.print("Snapshot Restored")
   if let count = headers["X-Serai-Unreadable-Variables"] {
-    let advice: String =
-      hasKeyRing && passphrase == nil
-      ? "The snapshot carries sealed keys: restore it again with -passphrase-file"
-      : "Add it to server/variables.key in one server's data directory, or to the file of variables_key_file, and "
-        + "start that server again"
     invocation.terminal.printError(
-      "Warning: \(count) of the variables can't be read: no server that answers has their key. \(advice)")
+      "Warning: \(count) of the variables can't be read: no server that answers has their key")
   }
   return 0
 }
@@ -144,21 +139,21 @@ let operatorSnapshotRedact = Command(
   details: """
     Removes variables, node secrets and the HCL variables that jobs were submitted
     with, so that the file can be shared. Values in the jobs themselves, such as
-    env, remain. The file is overwritten: keep a copy to restore from.
-    """, completes: .files, usesAgent: false
+    env, remain. The file is overwritten, unsealed: keep a copy to restore from.
+    """, flags: [SnapshotPassphrase.flag], completes: .files, usesAgent: false
 ) { invocation in
   let path = try invocation.onlyArgument()
-  try invocation.offline.redactSnapshot(path)
+  try invocation.offline.redactSnapshot(path, passphrase: try SnapshotPassphrase(invocation)?.bytes)
   invocation.terminal.print("Snapshot redacted")
   return 0
 }
 
 let operatorSnapshotInspect = Command(
   path: ["operator", "snapshot", "inspect"], arguments: "<file>", summary: "Show a summary of a snapshot file",
-  flags: readFlags
+  flags: readFlags + [SnapshotPassphrase.flag]
 ) { invocation in
   let path = try invocation.onlyArgument()
-  let inspection = try invocation.offline.inspectSnapshot(path)
+  let inspection = try invocation.offline.inspectSnapshot(path, passphrase: try SnapshotPassphrase(invocation)?.bytes)
   var counts = JSONObject()
   for (kind, count) in inspection.counts { counts[kind] = .int(Int64(count)) }
   let value: JSONValue = [
@@ -166,7 +161,7 @@ let operatorSnapshotInspect = Command(
     "StateIndex": .int(Int64(clamping: inspection.stateIndex)), "Version": .int(Int64(clamping: inspection.version)),
     "Size": .int(Int64(clamping: inspection.size)), "Checksum": .string(String(inspection.checksum, radix: 16)),
     "Servers": .array(inspection.members.map { .string($0) }), "Counts": .object(counts),
-    "SealedKeyRing": .bool(inspection.hasKeyRing),
+    "SealedKeyRing": .bool(inspection.keyRing.needsPassphrase),
   ]
   if try invocation.printedRaw(value: value) { return 0 }
   invocation.terminal.print(
@@ -175,14 +170,17 @@ let operatorSnapshotInspect = Command(
         ("Index", "\(inspection.index)"), ("Term", "\(inspection.term)"), ("State Index", "\(inspection.stateIndex)"),
         ("Version", "\(inspection.version)"), ("Size", "\(inspection.size)"),
         ("Checksum", String(inspection.checksum, radix: 16)), ("Servers", inspection.members.joined(separator: ", ")),
-        ("Key Ring", inspection.hasKeyRing ? "sealed" : "absent"),
+        ("Key Ring", inspection.keyRing.rawValue),
       ] + inspection.counts.map { ($0.kind, "\($0.count)") }))
   return 0
 }
 
 let operatorSnapshotState = Command(
   path: ["operator", "snapshot", "state"], arguments: "<file>", summary: "Print the records in a snapshot file as JSON",
-  flags: [.value("filter", "expression", "Print only records that match, such as 'JobID == \"web\"'.")]
+  flags: [
+    .value("filter", "expression", "Print only records that match, such as 'JobID == \"web\"'."),
+    SnapshotPassphrase.flag,
+  ]
 ) { invocation in
   let path = try invocation.onlyArgument()
   let filter: FilterExpression? = try invocation.parsed.value("filter").map { text in
@@ -191,9 +189,11 @@ let operatorSnapshotState = Command(
   // Records of kinds that lack the filter's fields do not match.
   func matches(_ record: some Record) -> Bool { (try? filter?.selects(record)) == true }
   func isWanted(_ record: any Record) -> Bool { matches(record) }
+  let passphrase: [UInt8]? = try SnapshotPassphrase(invocation)?.bytes
   let state: JSONValue =
     try filter == nil
-    ? invocation.offline.snapshotState(path, where: nil) : invocation.offline.snapshotState(path, where: isWanted)
+    ? invocation.offline.snapshotState(path, passphrase: passphrase, where: nil)
+    : invocation.offline.snapshotState(path, passphrase: passphrase, where: isWanted)
   invocation.terminal.print(Printed(lines: JSON.text(state, pretty: true)))
   return 0
 }

@@ -1,12 +1,12 @@
 internal import Codec
 
-/// The passphrase that seals the key ring into a snapshot. It is never a flag's value, which other users could read.
+/// The passphrase that seals a snapshot. It is never a flag's value, which other users could read.
 struct SnapshotPassphrase: Sendable {
   static let variable: String = "SERAI_SNAPSHOT_PASSPHRASE"
 
   static let flag: Flag = .value(
     "passphrase-file", "path",
-    "A file, or \"-\" for standard input, with the passphrase of the snapshot's key ring. Overrides \(variable).",
+    "A file, or \"-\" for standard input, with the passphrase that seals the snapshot. Overrides \(variable).",
     completion: .files)
 
   private let text: String
@@ -23,6 +23,8 @@ struct SnapshotPassphrase: Sendable {
     text = String(lines[0])
   }
 
+  var bytes: [UInt8] { Array(text.utf8) }
+
   /// The request header that carries it.
-  var headers: [(String, String)] { [("X-Serai-Passphrase", Blob(Array(text.utf8)).base64)] }
+  var headers: [(String, String)] { [("X-Serai-Passphrase", Blob(bytes).base64)] }
 }
