@@ -119,6 +119,19 @@ class JobTests(BrowserTest):
         self.button("Plan").click()
         self.see("Nothing differs")
 
+    def test_a_job_that_reads_a_file_is_edited_as_json(self):
+        self.expect_failures("400")
+        folder = self.folder()
+        (folder / "word").write_text("tick")
+        (folder / "typed.hcl").write_text(SOURCE.replace('variable "word" {}', "").replace("var.word", f'file("{folder}/word")'))
+        self.assertEqual(self.serai("job", "run", "-detach", str(folder / "typed.hcl")).returncode, 0)
+
+        self.visit("jobs/typed@default")
+        self.button("Edit").click()
+        self.see("this is the job as JSON")
+        self.button("Plan").click()
+        self.see("Nothing differs")
+
     def test_a_plan_is_not_green_if_the_job_would_wait(self):
         self.visit("jobs/run")
         self.write(json.dumps(shell_job("second", "true", "batch") | {"Dependency": {"Jobs": [{"Name": "first"}]}}))

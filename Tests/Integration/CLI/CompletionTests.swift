@@ -9,11 +9,12 @@ import Testing
       let agent = try Agent(scratch, .server)
       try await agent.start()
       try await agent.submit("example", shellJob("example", script: "true"))
+      try await agent.submit("quoted", shellJob("r&d;x", script: "true"))
       let script = try scratch.write(
         "complete.bash",
         """
         source <(serai completion bash)
-        for line in "serai jo" "serai job run -de" "serai job status ex"; do
+        for line in "serai jo" "serai job run -de" "serai job status ex" 'serai job status r\\&'; do
           read -ra COMP_WORDS <<< "$line"; COMP_CWORD=$((${#COMP_WORDS[@]} - 1)); COMPREPLY=()
           _serai; echo "${COMPREPLY[*]}"
         done
@@ -21,7 +22,8 @@ import Testing
         """)
       let outcome = try await run(scratch, agent, "/bin/bash", script)
       try #require(
-        outcome.output == "job\n-detach\nexample\ncomplete -F _serai serai\n" && outcome.errors == "", "\(outcome)")
+        outcome.output == "job\n-detach\nexample\nr\\&d\\;x\ncomplete -F _serai serai\n" && outcome.errors == "",
+        "\(outcome)")
     }
   }
 

@@ -87,6 +87,9 @@ class Terminal:
 
             allocations = api.get(f"job/{job['ID']}/allocations")
             running = [each["TaskGroup"] for each in allocations if (each["DesiredStatus"], each["ClientStatus"]) == ("run", "running")]
+            if not running:
+                continue
+
             goals = [Goal(GROUPS.index(name), running.count(name)) for name in set(running)]
             # The set of running allocations changes while a job is in trouble, so only one of each group is certain.
             if api.get(f"job/{job['ID']}/health")["Status"] != "healthy":

@@ -2,81 +2,111 @@ internal import Codec
 internal import HTTP
 internal import Model
 
-/// Finding the one thing that a prefix of its id means.
-extension APIClient {
-  /// The allocation whose id begins with `prefix`.
-  func allocation(prefix: String) throws -> Allocation {
-    let found: [AllocationListStub] = try get(
-      "/v1/allocations", ["prefix": try idPrefix(prefix, "allocation")], namespace: "*")
-    let id = try only(found.map(\.id), prefix, "allocation") { id in
-      found.first { $0.id == id }.map { "\($0.name)  \($0.clientStatus.rawValue)" } ?? ""
-    }
-    return try get("/v1/allocation/\(id)")
-  }
-
-  /// The node that has this name, or else the node whose id begins with it.
-  func node(prefixOrName: String) throws -> Node {
-    // Text that cannot begin an id may still be a name.
-    let prefix = try? idPrefix(prefixOrName, "node")
-    var found: [NodeListStub] = try prefix.map { try get("/v1/nodes", ["prefix": $0]) } ?? []
-
-    // A name such as "db" or "a1" may begin the id of another node. A whole short id does not match by chance, and needs
-    // no list of all nodes.
-    if !found.contains(where: { prefix?.hasPrefix($0.id.short) == true }) {
-      let all: [NodeListStub] = try get("/v1/nodes")
-      let named = all.filter { $0.name == prefixOrName }
-      if !named.isEmpty { found = named }
-    }
-
-    let id = try only(found.map(\.id), prefixOrName, "node") { id in found.first { $0.id == id }?.name ?? "" }
-    return try get("/v1/node/\(id)")
-  }
-
-  /// The evaluation whose id begins with `prefix`.
-  func evaluation(prefix: String) throws -> Evaluation {
-    let found: [Evaluation] = try get("/v1/evaluations", ["prefix": try idPrefix(prefix, "evaluation")], namespace: "*")
-    let id = try only(found.map(\.id), prefix, "evaluation") { id in found.first { $0.id == id }?.jobID ?? "" }
-    return try get("/v1/evaluation/\(id)")
-  }
-
-  /// The deployment whose id begins with `prefix`.
-  func deployment(prefix: String) throws -> Deployment {
-    let found: [Deployment] = try get("/v1/deployments", ["prefix": try idPrefix(prefix, "deployment")], namespace: "*")
-    let id = try only(found.map(\.id), prefix, "deployment") { id in found.first { $0.id == id }?.jobID ?? "" }
-    return try get("/v1/deployment/\(id)")
-  }
-
-  /// Name and namespace of the job that `prefix` means: the job of exactly that id, or the only one that begins with it.
-  func jobIdentity(prefix: String) throws -> (id: String, namespace: String) {
-    // Every id begins with nothing: that is a variable that a script has not set, and no job.
-    guard !prefix.isEmpty else { throw CommandFailure("The job's id is empty") }
+/// Asks the agent for the objects that an argument may mean. `resolve` chooses among them.
+extension Invocation {
+  func job(_ text: String, _ intent: Intent) throws -> (id: String, namespace: String) {
+    try requireText(text, kind: "job")
     let found: [JobListStub]
     do {
-      found = try get("/v1/jobs", ["prefix": prefix])
+      found = try client.get("/v1/jobs", ["prefix": text])
     } catch let error as APIError where error.status == .forbidden && settings.namespace != "*" {
       // A token may act on a job without the right to list jobs; it then has to give the whole id.
-      return (prefix, settings.namespace ?? "default")
+      return (text, settings.namespace ?? "default")
     }
-    let exact = found.filter { $0.id == prefix }
-    if exact.count == 1 { return (exact[0].id, exact[0].namespace) }
-    let candidates = exact.isEmpty ? found : exact
-    guard let first = candidates.first else { throw CommandFailure("No job(s) with prefix or ID \"\(prefix)\" found") }
-    guard candidates.count == 1 else {
-      let rows = candidates.map { [$0.id, $0.namespace, $0.type, $0.status] }
-      throw CommandFailure(
-        "Prefix matched multiple jobs\n\n" + Table.columns(["ID", "Namespace", "Type", "Status"], rows))
+    let job = try resolve(text, intent, kind: "job", among: found) {
+      Naming(name: $0.id, detail: "\($0.namespace)  \($0.type)  \($0.status)")
     }
-    return (first.id, first.namespace)
+    return (job.id, job.namespace)
   }
 
-  private func only(
-    _ ids: [Identifier], _ prefix: String, _ kind: String, describe: (Identifier) -> String
-  ) throws(CommandFailure) -> Identifier {
-    guard let first = ids.first else { throw CommandFailure("No \(kind)(s) with prefix or id \"\(prefix)\" found") }
-    if ids.count == 1 { return first }
-    if let exact = ids.first(where: { $0.description == prefix.lowercased() }) { return exact }
-    let list = Printed(list: ids.prefix(20).map { "  \($0)  \(describe($0))" })
-    throw CommandFailure("Prefix matched multiple \(kind)s:\n\(list)")
+  func allocation(_ text: String, _ intent: Intent) throws -> Allocation {
+    let stub: AllocationListStub = try identified(by: text, intent, kind: "allocation") {
+      Naming(id: "\($0.id)", detail: "\($0.name)  \($0.clientStatus.rawValue)")
+    }
+    return try client.get("/v1/allocation/\(stub.id)")
+  }
+
+  func evaluation(_ text: String, _ intent: Intent) throws -> Evaluation {
+    let listed: Evaluation = try identified(by: text, intent, kind: "evaluation") {
+      Naming(id: "\($0.id)", detail: $0.jobID)
+    }
+    return try client.get("/v1/evaluation/\(listed.id)")
+  }
+
+  func deployment(_ text: String, _ intent: Intent) throws -> Deployment {
+    let listed: Deployment = try identified(by: text, intent, kind: "deployment") {
+      Naming(id: "\($0.id)", detail: $0.jobID)
+    }
+    return try client.get("/v1/deployment/\(listed.id)")
+  }
+
+  func node(_ text: String, _ intent: Intent) throws -> Node {
+    // Text that cannot begin an id may still be a name.
+    let prefix = try? idPrefix(text, "node")
+    var found: [NodeListStub] = try prefix.map { try client.get("/v1/nodes", ["prefix": $0]) } ?? []
+
+    // A node that is identified needs no list of all nodes.
+    if !found.contains(where: { $0.naming.isIdentified(by: text) }) {
+      let all: [NodeListStub] = try client.get("/v1/nodes")
+      let named = all.filter { $0.name == text }
+      if !named.isEmpty { found = named }
+    }
+    return try client.get("/v1/node/\(try resolve(text, intent, kind: "node", among: found, naming: \.naming).id)")
+  }
+
+  /// A whole ID needs no right to read nodes.
+  func nodeID(_ text: String, _ intent: Intent) throws -> Identifier {
+    if let id = Identifier(text), !id.isNone { return id }
+    return try node(text, intent).id
+  }
+
+  func hostVolume(
+    _ text: String, _ intent: Intent, namespace: String? = nil, on node: Identifier? = nil
+  ) throws -> DynamicHostVolume {
+    let found = try hostVolumes(matching: text, namespace: namespace).filter { node == nil || $0.nodeID == node }
+    return try resolve(text, intent, kind: "volume", among: found) {
+      Naming(id: "\($0.id)", name: $0.name, detail: "\($0.namespace)  node \($0.nodeID.short)")
+    }
+  }
+
+  /// The volumes whose id or name begins with a text.
+  func hostVolumes(matching prefix: String, namespace: String? = nil) throws -> [DynamicHostVolume] {
+    try client.get("/v1/volumes", ["type": "host", "prefix": prefix], namespace: namespace)
+  }
+
+  func csiVolume(_ text: String, _ intent: Intent) throws -> CSIVolumeListStub {
+    let found: [CSIVolumeListStub] = try client.get("/v1/volumes", ["type": "csi", "prefix": text])
+    return try resolve(text, intent, kind: "volume", among: found) { Naming(name: $0.id, detail: $0.namespace) }
+  }
+
+  /// Returns the plugin's ID.
+  func csiPlugin(_ text: String, _ intent: Intent) throws -> String {
+    let found: [CSIPlugin] = try client.get("/v1/plugins", ["type": "csi", "prefix": text])
+    return try resolve(text, intent, kind: "plugin", among: found) { Naming(name: $0.id) }.id
+  }
+
+  /// Fails if the agent has nothing at `path`. For the requests that the API, like Nomad's, takes for a name that nothing has.
+  /// - Parameter listing: the command that shows what exists.
+  func requireExisting(_ kind: String, _ name: String, at path: String, listing: String) throws {
+    do {
+      _ = try client.raw(path)
+    } catch let error as APIError {
+      // Another refusal is left to the change itself: a token may delete a variable that it cannot read.
+      guard error.status == .notFound else { return }
+      throw CommandFailure("There is no \(kind) \"\(name)\": see `\(Help.program) \(listing)\(scopeFlags)`")
+    }
+  }
+
+  func requirePolicy(_ name: String) throws {
+    try requireExisting("policy", name, at: "/v1/acl/policy/\(name.pathEncoded)", listing: "acl policy list")
+  }
+
+  /// Returns an object that has only a UUID, as the list of its kind has it.
+  private func identified<Object: FieldValue>(
+    by text: String, _ intent: Intent, kind: String, naming: (Object) -> Naming
+  ) throws -> Object {
+    let found: [Object] = try client.get("/v1/\(kind)s", ["prefix": try idPrefix(text, kind)], namespace: "*")
+    return try resolve(text, intent, kind: kind, among: found, naming: naming)
   }
 
   /// Checks that `text` can be the beginning of an id: hexadecimal digits and hyphens, at least two.
@@ -92,27 +122,6 @@ extension APIClient {
   }
 }
 
-extension Invocation {
-  /// The job that `prefix` means, for a command that changes it. Whoever names a job that is gone may mean none of those that
-  /// begin like it, so a terminal is asked unless -yes is given, and a script is told.
-  /// - Parameter scriptsNeedYes: refuses a script's prefix without -yes.
-  func jobToChange(prefix: String, scriptsNeedYes: Bool = false) throws -> (id: String, namespace: String) {
-    let job = try client.jobIdentity(prefix: prefix)
-    if job.id == prefix { return job }
-
-    let missing = "No job \"\(prefix)\" found"
-    let action = command.path.joined(separator: " ")
-    if terminal.isInteractive, !has("yes") {
-      guard confirm("\(missing). Run `\(action)` on \"\(job.id)\"? [y/N] ", terminal) else {
-        throw CommandFailure("Job \"\(job.id)\" is unchanged")
-      }
-      return job
-    }
-
-    if scriptsNeedYes, !has("yes") {
-      throw CommandFailure("\(missing); to run `\(action)` on \"\(job.id)\", give its whole id, or -yes")
-    }
-    terminal.printError("Warning: no job \"\(prefix)\" found; using \"\(job.id)\", whose ID begins with it")
-    return job
-  }
+extension NodeListStub {
+  var naming: Naming { Naming(id: "\(id)", name: name) }
 }

@@ -5,21 +5,24 @@ enum Completion {
   static func script(for shell: String) -> String? {
     switch shell {
     case "bash":
-      """
+      // Bash inserts a candidate as it is, and whoever submits a job chooses its ID. `printf %q` would not do: it writes
+      // some words as $'…', which a quotation mark that was typed before turns inside out.
+      #"""
       _serai() {
-        local IFS=$'\\n'
-        COMPREPLY=($(serai __complete "${COMP_WORDS[@]:1:COMP_CWORD}" 2>/dev/null))
+        local words=("${COMP_WORDS[@]:1:COMP_CWORD}")
+        mapfile -t COMPREPLY < <(serai __complete "${words[@]//\\/}" 2>/dev/null |
+          LC_ALL=C sed 's/[][ !"#$&'\''()*;<>?\\^`{|}~]/\\&/g')
         if [ "${COMPREPLY[0]}" = ":files" ]; then COMPREPLY=(); compopt -o default; fi
       }
       complete -F _serai serai
 
-      """
+      """#
     case "zsh":
       """
       #compdef serai
       _serai() {
         local -a found
-        found=("${(@f)$(serai __complete "${(@)words[2,CURRENT]}" 2>/dev/null)}")
+        found=("${(@f)$(serai __complete "${(@Q)words[2,CURRENT]}" 2>/dev/null)}")
         if [[ "${found[1]}" == ":files" ]]; then _files; else compadd -- $found; fi
       }
       if [ "$funcstack[1]" = "_serai" ]; then _serai; else compdef _serai serai; fi
@@ -52,7 +55,11 @@ enum Completion {
     case .none: return []
     case .files: return [":files"]
     case .oneOf(let values): return values.filter { $0.hasPrefix(current) }
-    default: return identifiers(command.completes, current)
+    default:
+      // No quoting keeps a name from being read as a flag, and a control character would not be inserted as it is.
+      return identifiers(command.completes, current).filter { name in
+        !name.hasPrefix("-") && !name.unicodeScalars.contains(where: Printed.isHarmful)
+      }
     }
   }
 

@@ -14,6 +14,8 @@ extension DriverManager {
     return (problem.cause, problem.severity.rawValue)
   }
 
+  private static let shortestDevicePrefix: Int = 8
+
   /// Returns the id of the only device that begins with `prefix`.
   package func deviceID(beginningWith prefix: String, node: Identifier) async throws(ClientError) -> String {
     let matches: [String] = await devices.ids(matching: prefix)
@@ -23,6 +25,12 @@ extension DriverManager {
     }
     guard matches.count == 1 else {
       throw ClientError(.invalid, "\"\(prefix)\" matches several devices: \(matches.joined(separator: ", "))")
+    }
+    // As with every change, a few characters are not enough: `GPU-1` may be gone, and still begins `GPU-10`.
+    guard id == prefix || prefix.utf8.count >= Self.shortestDevicePrefix else {
+      throw ClientError(
+        .notFound,
+        "this node has no device \"\(prefix)\": for \(id), give at least \(Self.shortestDevicePrefix) characters")
     }
     return id
   }

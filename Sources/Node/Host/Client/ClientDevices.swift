@@ -9,7 +9,7 @@ extension Client {
   private static let maximumReasonBytes: Int = 256
 
   /// Takes a device out of service or returns it.
-  /// - Parameter prefix: its id, or a beginning that no other has.
+  /// - Parameter prefix: its id, or at least eight characters that begin no other.
   /// - Returns: the device as it is afterwards.
   public func setDevice(_ prefix: String, enabled: Bool, reason: String) async throws(ClientError) -> NodeDevice {
     guard context != nil else { throw ClientError(.conflict, "the client has not started yet") }

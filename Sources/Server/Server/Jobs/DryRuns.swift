@@ -181,7 +181,19 @@ private func planResponse(
   var response = JobPlanResponse()
   response.jobModifyIndex = current?.spec.value.jobModifyIndex ?? 0
   response.index = dryRun.cluster.state.reader.index
+  // A stopped job that is to run is compared with nothing, like a new one.
+  let previous: Job? = current.flatMap { $0.isStopped && job.stop != true ? nil : $0.spec.value }
   if job.launchesChildren {
+    // Clients tell from the counts whether a plan changes anything, so a change counts the instances of one launch.
+    let isChanged: Bool = JobDiff.betweenVersions(previous, job).type != .none
+    var annotations = PlanAnnotations()
+    for group in job.taskGroups {
+      var updates = DesiredUpdates()
+      if isChanged { updates.place = .init(clamping: max(group.count ?? 1, 1)) }
+      annotations.desiredTGUpdates[group.name] = updates
+    }
+    response.annotations = annotations
+
     // The job itself places nothing, but the plan is the last chance to say that no launch would fit.
     var launch = job
     launch.id += "/planned"
@@ -203,8 +215,7 @@ private func planResponse(
     }
   }
   guard withDiff, !shouldStop() else { return response }
-  // A stopped job that is to run is compared with nothing, like a new one.
-  response.diff = .betweenVersions(current.flatMap { $0.isStopped && job.stop != true ? nil : $0.spec.value }, job)
+  response.diff = .betweenVersions(previous, job)
   if let annotations = response.annotations { response.diff?.annotate(with: annotations) }
   return response
 }

@@ -33,7 +33,7 @@ import Testing
     var answers = answers(["running"])
     answers["PUT /v1/deployment/promote/\(Canned.deployment)"] = ["{}"]
 
-    let outcome = try await FakeAgent.run(["deployment", "promote", "-group", "g", "-group", "h", "f7b6"], answers)
+    let outcome = try await FakeAgent.run(["deployment", "promote", "-group", "g", "-group", "h", "f7b6bd26"], answers)
       .outcome
     #expect(outcome.status == 0 && outcome.errors == "Warning: the deployment has no group \"h\"\n")
   }

@@ -33,16 +33,17 @@ import Testing
 
   @Test(arguments: [
     "scale JOB example 0", "restart JOB", "revert JOB 1", "start JOB", "eval JOB", "promote JOB", "dispatch JOB",
-    "periodic force JOB", "tag apply -name a JOB", "tag unset -name a JOB", "recover-disk JOB ef92", "stop -yes JOB",
+    "periodic force JOB", "tag apply -name a JOB", "tag unset -name a JOB", "recover-disk JOB ef92c6bb",
+    "stop -yes JOB",
     "action -job JOB flush",
   ])
-  func aScriptIsToldWhichJobItsPrefixChanges(_ line: String) async throws {
+  func aScriptChangesAJobOnlyByItsWholeName(_ line: String) async throws {
     for argument in ["hel", "hello"] {
       let words = line.split(separator: " ").map { $0 == "JOB" ? argument : String($0) }
       let (outcome, agent) = try await FakeAgent.run(["job"] + words, ["GET /v1/jobs": [.init(Canned.jobs)]])
 
-      #expect(outcome.errors.contains("found; using \"hello\"") == (argument == "hel"), "\(outcome)")
-      #expect(agent.asked.contains { $0.contains("/v1/job/hello") }, "\(outcome)")
+      #expect(outcome.errors.contains("on \"hello\", give its whole name") == (argument == "hel"), "\(outcome)")
+      #expect(agent.asked.contains { $0.contains("/v1/job/hello") } == (argument == "hello"), "\(outcome)")
     }
   }
 
@@ -251,6 +252,10 @@ import Testing
         ["PUT /v1/job/hello/plan": [#"{"Annotations": {"DesiredTGUpdates": {"example": {"Ignore": 1}}}}"#]]
       ).outcome
       #expect(nothing.status == 0 && nothing.output.hasPrefix("Scheduler dry-run:"))
+      let idle = try await FakeAgent.run(
+        ["job", "plan", path], ["PUT /v1/job/hello/plan": [#"{"Diff": {"Type": "Edited", "ID": "hello"}}"#]]
+      ).outcome
+      #expect(idle.status == 1, "a job without instances changes too")
       // What is shown to be run reads the same job.
       let loose = try await FakeAgent.run(
         ["job", "plan", "-diff=false", "-hcl2-strict=false", "-var", "no=it's", path],

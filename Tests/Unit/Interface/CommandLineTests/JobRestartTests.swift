@@ -48,9 +48,13 @@ import Testing
     #expect(!asked.contains { $0.hasPrefix("PUT /v1/client/") })
   }
 
-  @Test func aNameThatMatchesNothingIsPointedOut() async throws {
-    let (outcome, _) = try await restart(["-group", "g", "-group", "h"], [0, 1].map { Self.allocation(restarts: $0) })
-    #expect(outcome.status == 0 && outcome.errors == "Warning: group \"h\" has no running allocation to restart\n")
+  @Test(arguments: [["-group", "g", "-group", "h"], ["-task", "t", "-task", "h"]])
+  func aNameThatMatchesNothingRestartsNothing(_ flags: [String]) async throws {
+    let states = [0, 1].map { Self.allocation(restarts: $0) }
+    let (outcome, asked) = try await restart(flags, states)
+    #expect(outcome.status == 1 && outcome.errors.contains("\"h\""), "\(outcome)")
+    #expect(!asked.contains { $0.hasPrefix("PUT") })
+    #expect(try await restart(Array(flags.prefix(2)), states).0.status == 0)
   }
 
   @Test func aTaskShowsItsRestartOrItsEnd() {

@@ -43,7 +43,7 @@ import Testing
     answers["GET /v1/evaluation/\(Self.id)"] = [.init(#"{"ID": "\#(Self.id)", "Status": "complete"}"#)]
     answers["GET /v1/evaluation/\(Self.id)/allocations"] = ["[]"]
 
-    let outcome = try await FakeAgent.run(["alloc", "stop", "aaaa"], answers).outcome
+    let outcome = try await FakeAgent.run(["alloc", "stop", "aaaaaaaa"], answers).outcome
     #expect(outcome.status == status && outcome.errors.contains("not replaced") == (status == 2), "\(outcome)")
   }
 

@@ -25,7 +25,7 @@ import Testing
       "PUT /v1/node/\(Canned.node)/drain": ["{}"],
     ]
     answers["GET /v1/node/\(Canned.node)/drain/preview"] = preview.map { [$0] }
-    let (outcome, agent) = try await FakeAgent.run(["node", "drain", "-enable"] + flags + ["0959"], answers)
+    let (outcome, agent) = try await FakeAgent.run(["node", "drain", "-enable"] + flags + ["09592e86"], answers)
     return (
       outcome, agent.asked.filter { $0.contains("/drain") }.map { $0.replacing("/v1/node/\(Canned.node)", with: "") }
     )
@@ -73,7 +73,7 @@ import Testing
   }
 
   @Test func aNameComesBeforeTheIDThatItBegins() async throws {
-    for (argument, node) in [("09", Self.other), ("095", Canned.node), (Canned.node, Canned.node)] {
+    for (argument, node) in [("09", Self.other), ("09592e86", Canned.node), (Canned.node, Canned.node)] {
       let (outcome, changes) = try await disable([argument])
       #expect(outcome.status == 0)
       #expect(changes == ["PUT /v1/node/\(node)/eligibility"])

@@ -70,8 +70,8 @@ import Testing
     let folder = try TemporaryFolder(files: ["secret": secret + "\n"])
     let create = ["acl", "token", "create", "-policy=p", "-accessor", accessor]
     let (outcome, agent) = try await FakeAgent.run(
-      create + [folder.file("secret")], ["PUT /v1/acl/token/\(accessor)": ["{}"]])
-    #expect(try outcome.status == 0 && agent.body(1)["SecretID"] == .string(secret), "\(outcome)")
+      create + [folder.file("secret")], ["GET /v1/acl/policy/p": ["{}"], "PUT /v1/acl/token/\(accessor)": ["{}"]])
+    #expect(try outcome.status == 0 && agent.body(2)["SecretID"] == .string(secret), "\(outcome)")
     #expect(await runTool(create).errors.contains("go together"))
   }
 

@@ -46,7 +46,7 @@ import Testing
 
   @Test func aDeploymentsNewStateIsToldWithItsWholeID() async throws {
     let (outcome, _) = try await FakeAgent.run(
-      ["deployment", "pause", "f7b6"],
+      ["deployment", "pause", "f7b6bd26"],
       [
         "GET /v1/deployments": [.init("[\(Canned.deployment("running"))]")],
         "GET /v1/deployment/\(Canned.deployment)": [.init(Canned.deployment("running"))],

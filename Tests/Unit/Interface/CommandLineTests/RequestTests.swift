@@ -11,12 +11,14 @@ import Testing
 @Suite(.timeLimit(.minutes(10))) struct RequestTests {
   @Test(arguments: ["a/../b", "../namespace/b", "./b"])
   func dotsInANameDoNotLeadToAnotherObject(_ path: String) async throws {
-    #expect(try await FakeAgent.run(["var", "purge", path]).agent.asked == ["DELETE /v1/var/" + path])
+    #expect(try await FakeAgent.run(["var", "purge", path]).agent.asked == ["GET /v1/var/" + path])
   }
 
   @Test(arguments: [["job", "tag", "apply", "-name=a", "-version"], ["var", "purge", "-check-index"]])
   func aNegativeVersionOrIndexIsNotTakenForZero(_ command: [String]) async throws {
-    let answers: [String: [FakeAgent.Answer]] = ["GET /v1/jobs": [#"[{"ID": "web", "Namespace": "default"}]"#]]
+    let answers: [String: [FakeAgent.Answer]] = [
+      "GET /v1/jobs": [#"[{"ID": "web", "Namespace": "default"}]"#], "GET /v1/var/web": ["{}"],
+    ]
     for (number, changes) in [("-1", 0), ("0", 1)] {
       let (outcome, agent) = try await FakeAgent.run(command + [number, "web"], answers)
       #expect(agent.requests.count { $0.method != .get } == changes, "\(outcome)")
@@ -64,27 +66,27 @@ import Testing
       request: "PUT /v1/job/hello/evaluate?namespace=default",
       body: ["JobID": "hello", "EvalOptions": ["ForceReschedule": true]]),
     Case(
-      arguments: ["alloc", "stop", "-detach", "ef92"],
+      arguments: ["alloc", "stop", "-detach", "ef92c6bb"],
       request: "PUT /v1/allocation/\(Canned.allocation)/stop?namespace=default", body: [:]),
     Case(
-      arguments: ["alloc", "restart", "ef92", "server"],
+      arguments: ["alloc", "restart", "ef92c6bb", "server"],
       request: "PUT /v1/client/allocation/\(Canned.allocation)/restart?namespace=default", body: ["TaskName": "server"]),
     Case(
-      arguments: ["alloc", "signal", "-s", "SIGHUP", "ef92"],
+      arguments: ["alloc", "signal", "-s", "SIGHUP", "ef92c6bb"],
       request: "PUT /v1/client/allocation/\(Canned.allocation)/signal?namespace=default", body: ["Signal": "SIGHUP"]),
     Case(
-      arguments: ["node", "eligibility", "-disable", "0959"], request: "PUT /v1/node/\(Canned.node)/eligibility",
+      arguments: ["node", "eligibility", "-disable", "09592e86"], request: "PUT /v1/node/\(Canned.node)/eligibility",
       body: ["Eligibility": "ineligible"]),
     Case(
-      arguments: ["deployment", "pause", "f7b6"],
+      arguments: ["deployment", "pause", "f7b6bd26"],
       request: "PUT /v1/deployment/pause/\(Canned.deployment)?namespace=default",
       body: ["DeploymentID": .string(Canned.deployment), "Pause": true]),
     Case(
-      arguments: ["deployment", "promote", "-detach", "-group", "example", "f7b6"],
+      arguments: ["deployment", "promote", "-detach", "-group", "example", "f7b6bd26"],
       request: "PUT /v1/deployment/promote/\(Canned.deployment)?namespace=default",
       body: ["DeploymentID": .string(Canned.deployment), "All": false, "Groups": ["example"]]),
     Case(
-      arguments: ["deployment", "fail", "-detach", "f7b6"],
+      arguments: ["deployment", "fail", "-detach", "f7b6bd26"],
       request: "PUT /v1/deployment/fail/\(Canned.deployment)?namespace=default"),
     Case(
       arguments: ["job", "revert", "-detach", "-check-version", "4", "hello", "golden"],
@@ -116,21 +118,21 @@ import Testing
       arguments: ["job", "tag", "unset", "-name", "golden", "hello"],
       request: "DELETE /v1/job/hello/versions/golden/tag?namespace=default"),
     Case(
-      arguments: ["node", "drain", "-enable", "-detach", "-yes", "-force", "-ignore-system", "-m", "why", "0959"],
+      arguments: ["node", "drain", "-enable", "-detach", "-yes", "-force", "-ignore-system", "-m", "why", "09592e86"],
       request: "PUT /v1/node/\(Canned.node)/drain",
       body: [
         "NodeID": .string(Canned.node), "DrainSpec": ["Deadline": -1_000_000_000, "IgnoreSystemJobs": true],
         "MarkEligible": false, "Meta": ["message": "why"],
       ]),
     Case(
-      arguments: ["node", "drain", "-disable", "0959"], request: "PUT /v1/node/\(Canned.node)/drain",
+      arguments: ["node", "drain", "-disable", "09592e86"], request: "PUT /v1/node/\(Canned.node)/drain",
       body: ["NodeID": .string(Canned.node), "DrainSpec": .null, "MarkEligible": true, "Meta": .null]),
     Case(
-      arguments: ["node", "drain", "-disable", "-keep-ineligible", "0959"],
+      arguments: ["node", "drain", "-disable", "-keep-ineligible", "09592e86"],
       request: "PUT /v1/node/\(Canned.node)/drain",
       body: ["NodeID": .string(Canned.node), "DrainSpec": .null, "MarkEligible": false, "Meta": .null]),
     Case(
-      arguments: ["node", "meta", "apply", "-node-id", "0959", "-unset", "old", "rack=r1"],
+      arguments: ["node", "meta", "apply", "-node-id", "09592e86", "-unset", "old", "rack=r1"],
       request: "PUT /v1/client/metadata?node_id=\(Canned.node)", body: ["Meta": ["rack": "r1", "old": .null]]),
     Case(arguments: ["namespace", "delete", "a b"], request: "DELETE /v1/namespace/a%20b"),
     Case(arguments: ["node", "pool", "delete", "gpu"], request: "DELETE /v1/node/pool/gpu"),
@@ -155,6 +157,7 @@ import Testing
         "GET /v1/allocation/\(Canned.allocation)": [.init(Canned.wholeAllocation)],
         "GET /v1/nodes": [.init(#"[{"ID": "\#(Canned.node)", "Name": "client1"}]"#)],
         "GET /v1/node/\(Canned.node)": [.init(#"{"ID": "\#(Canned.node)", "Name": "client1"}"#)],
+        "GET /v1/client/metadata": [#"{"Meta": {"old": "1"}}"#],
         "GET /v1/deployments": [.init("[\(Canned.deployment("running"))]")],
         "GET /v1/deployment/\(Canned.deployment)": [.init(Canned.deployment("running"))], key: [.init(change.answer)],
       ])
@@ -185,15 +188,10 @@ import Testing
     #expect(running.outcome.status == 1 && running.outcome.errors.contains("is not stopped: it is running"))
   }
 
-  /// A job that is gone must not take with it the one whose id begins like its own.
-  @Test func aScriptStopsNoJobByTheBeginningOfItsId() async throws {
+  @Test func aMissingJobFailsTheStopOfSeveral() async throws {
     let answers: [String: [FakeAgent.Answer]] = [
       "GET /v1/jobs": [.init(Canned.jobs)], "DELETE /v1/job/hello": [.init(Canned.registered)],
     ]
-    let (outcome, agent) = try await FakeAgent.run(["job", "stop", "-detach", "hel"], answers)
-    #expect(outcome.status == 1 && outcome.errors.contains("-yes") && agent.requests.count == 1)
-    let meant = try await FakeAgent.run(["job", "stop", "-detach", "-yes", "hel"], answers).outcome
-    #expect(meant.status == 0 && meant.output == "\(Canned.evaluation)\n")
     let several = try await FakeAgent.run(["job", "stop", "-detach", "gone", "hello"], answers).outcome
     #expect(several.status == 1 && several.output == "\(Canned.evaluation)\n", "the one that is there is stopped")
     let empty = try await FakeAgent.run(["job", "stop", "-yes", ""], answers)
@@ -331,7 +329,7 @@ import Testing
     let jobs = try await FakeAgent.run(["job", "status", "hello"], ["GET /v1/jobs": [.init(two)]]).outcome
     #expect(jobs.status == 1 && jobs.errors.contains("multiple jobs") && jobs.errors.contains("hello-2"))
     let none = try await FakeAgent.run(["alloc", "status", "ab"], ["GET /v1/allocations": ["[]"]]).outcome
-    #expect(none.errors == "No allocation(s) with prefix or id \"ab\" found\n")
+    #expect(none.errors == "No allocation(s) with prefix or ID \"ab\" found\n")
     let short = try await FakeAgent.run(["alloc", "status", "a"]).outcome
     #expect(short.errors == "An identifier must have at least two characters\n")
     let word = try await FakeAgent.run(["alloc", "status", "xyz"]).outcome

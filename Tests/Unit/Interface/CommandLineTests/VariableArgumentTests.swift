@@ -28,13 +28,14 @@ import Testing
   @Test(arguments: [true, false]) func aVariableThatHasTheSlashesIsMeant(exists: Bool) async throws {
     let target = exists ? "DELETE /v1/var//a" : "DELETE /v1/var/a"
     let (outcome, agent) = try await FakeAgent.run(
-      ["var", "purge", "/a"], ["GET /v1/var//a": exists ? ["{}"] : missing, target: [.init("", status: .noContent)]])
+      ["var", "purge", "/a"],
+      ["GET /v1/var//a": exists ? ["{}"] : missing, "GET /v1/var/a": ["{}"], target: [.init("", status: .noContent)]])
     #expect(outcome.status == 0 && agent.asked.last == target, "\(outcome)")
   }
 
   @Test func aLockedVariableIsNamedAsSuch() async throws {
     let (outcome, _) = try await FakeAgent.run(
-      ["var", "purge", "a"], ["DELETE /v1/var/a": [.init("{}", status: .conflict)]])
+      ["var", "purge", "a"], ["GET /v1/var/a": ["{}"], "DELETE /v1/var/a": [.init("{}", status: .conflict)]])
     #expect(outcome.status == 1 && outcome.errors.contains("is locked"))
   }
 

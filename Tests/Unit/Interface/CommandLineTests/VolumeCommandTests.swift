@@ -18,25 +18,30 @@ import Testing
     let (outcome, agent) = try await FakeAgent.run(["volume", "delete", "db"], answers)
 
     #expect(outcome.status == 1)
-    #expect(outcome.errors.contains("to delete \"db-backup\", give its whole id"))
+    #expect(outcome.errors.contains("on \"db-backup\", give its whole name"))
     #expect(!agent.asked.contains { $0.hasPrefix("DELETE") })
   }
 
   private static let stagingID: String = "db41e07a-0000-4000-8000-000000000001"
   private static let staging: String = #"{"ID": "\#(stagingID)", "Name": "db-staging", "Namespace": "default"}"#
 
-  @Test(arguments: [["delete", "-type", "host", "db"], ["recover", "-empty", "db"]])
+  @Test(arguments: [
+    ["delete", "-type", "host", "db"], ["recover", "-empty", "db"], ["export", "db-s", "/dev/null"],
+    ["import", "db4", "/dev/null"], ["move", "db"],
+  ])
   func aHostVolumeThatOnlyBeginsAlikeIsLeftAlone(_ words: [String]) async throws {
     let (outcome, agent) = try await FakeAgent.run(
       ["volume"] + words, ["GET /v1/volumes": [.init("[\(Self.staging)]")]])
 
     #expect(outcome.status == 1)
-    #expect(outcome.errors.contains("If you mean \"db-staging\", give its whole name or its ID db41e07a"), "\(outcome)")
+    #expect(outcome.errors.contains("on \"db-staging\", give its whole name or its ID db41e07a"), "\(outcome)")
     #expect(!agent.asked.contains { $0.contains(Self.stagingID) })
   }
 
-  @Test(arguments: [["export", "db-s", "/dev/null"], ["import", "db4", "/dev/null"], ["move", "db"]])
-  func aPrefixIsEnoughWhereNoDataIsGivenUp(_ words: [String]) async throws {
+  @Test(arguments: [
+    ["export", "db-staging", "/dev/null"], ["import", "db41e07a", "/dev/null"], ["move", "db-staging"],
+  ])
+  func aWholeNameOrShortIDIsEnough(_ words: [String]) async throws {
     let answers: [String: [FakeAgent.Answer]] = ["GET /v1/volumes": [.init("[\(Self.staging)]")]]
     let (outcome, agent) = try await FakeAgent.run(["volume"] + words, answers)
 

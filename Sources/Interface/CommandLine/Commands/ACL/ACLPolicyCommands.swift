@@ -36,15 +36,9 @@ let aclPolicyApply = Command(
 let aclPolicyDelete = Command(path: ["acl", "policy", "delete"], arguments: "<name>", summary: "Delete a policy") {
   invocation in
   let name: String = try invocation.onlyArgument()
-  let path: String = "/v1/acl/policy/\(name.pathEncoded)"
-  let existing: ACLPolicy? = try invocation.client.optional(path)
-  try invocation.client.remove(path)
+  try invocation.requirePolicy(name)
+  try invocation.client.remove("/v1/acl/policy/\(name.pathEncoded)")
   invocation.terminal.print("Successfully deleted \(name) policy!")
-
-  // Scripts rely on the success, but whoever misspelt the name has revoked nothing.
-  if existing == nil {
-    invocation.terminal.printError("Warning: there was no policy \"\(name)\": see `serai acl policy list`.")
-  }
   return 0
 }
 

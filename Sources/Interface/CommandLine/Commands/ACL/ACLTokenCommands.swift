@@ -157,6 +157,7 @@ private func changed(_ base: ACLToken, by invocation: Invocation) throws -> ACLT
   token.name = parsed.value("name") ?? token.name
   token.type = parsed.value("type") ?? token.type
   if token.isManagement { (token.policies, token.roles) = ([], []) }
+  for name in parsed.all("policy") { try invocation.requirePolicy(name) }
   if !parsed.all("policy").isEmpty { token.policies = parsed.all("policy") }
   let byID: [ACLRoleLink] = try parsed.all("role-id").map { text in
     guard let id = Identifier(text), !id.isNone else { throw UsageError("-role-id needs a UUID, not \"\(text)\"") }

@@ -18,7 +18,7 @@ let allocStatus = Command(
     invocation.terminal.print(allocationTable(answer, invocation))
     return 0
   }
-  let allocation = try client.allocation(prefix: try invocation.onlyArgument())
+  let allocation = try invocation.allocation(try invocation.onlyArgument(), .reading)
   if try invocation.printedRaw(JSON.encode(allocation)) { return 0 }
   let terminal = invocation.terminal
   terminal.print(
@@ -277,8 +277,9 @@ let allocLogs = Command(
   if !filter.isEmpty, invocation.parsed.value("c") != nil {
     throw UsageError("-since, -until, -grep and -timestamps work on lines: give -n in place of -c")
   }
-  let allocation = try givenAllocation(invocation.arguments[0], invocation)
-  let task = try chosenTask(allocation, invocation.parsed.value("task") ?? invocation.arguments.dropFirst().first)
+  let namedTask = invocation.parsed.value("task") ?? invocation.arguments.dropFirst().first
+  let allocation = try givenAllocation(invocation.arguments[0], task: namedTask, .reading, invocation)
+  let task = try chosenTask(allocation, namedTask)
   guard !invocation.has("stderr") || !invocation.has("stdout") else {
     throw UsageError("give one of -stdout and -stderr")
   }
@@ -386,19 +387,27 @@ let someAllocationFlags: [Flag] = [
 ]
 
 /// The allocation that a command's first argument means, by its own id or, with -job, by its job's.
-func givenAllocation(_ argument: String, _ invocation: Invocation) throws -> Allocation {
+/// - Parameter task: with -job, an allocation that has this task is picked.
+func givenAllocation(_ argument: String, task: String?, _ intent: Intent, _ invocation: Invocation) throws -> Allocation
+{
   let group = invocation.parsed.value("group")
-  if invocation.has("job") { return try someAllocation(ofJob: argument, group: group, invocation.client) }
+  if invocation.has("job") {
+    return try someAllocation(ofJob: try invocation.job(argument, intent), group: group, task: task, invocation.client)
+  }
   if group != nil { throw UsageError("-group is for -job: an allocation is of one group") }
-  return try invocation.client.allocation(prefix: argument)
+  return try invocation.allocation(argument, intent)
 }
 
 /// The newest running allocation of a job, or its newest when none runs.
-func someAllocation(ofJob prefix: String, group: String?, _ client: APIClient) throws -> Allocation {
-  let identity = try client.jobIdentity(prefix: prefix)
+/// - Parameter task: narrows the choice if some allocation has it. Otherwise the caller says what is missing.
+func someAllocation(
+  ofJob identity: (id: String, namespace: String), group: String?, task: String?, _ client: APIClient
+) throws -> Allocation {
   let all: [AllocationListStub] = try client.get(
     "/v1/job/\(identity.id.pathEncoded)/allocations", namespace: identity.namespace)
-  let found = all.filter { group == nil || $0.taskGroup == group }
+  let ofGroup = all.filter { group == nil || $0.taskGroup == group }
+  let withTask = ofGroup.filter { $0.taskStates.keys.contains { $0 == task } }
+  let found = withTask.isEmpty ? ofGroup : withTask
   let running = found.filter { $0.clientStatus == .running }
   guard let chosen = (running.isEmpty ? found : running).max(by: { $0.createIndex < $1.createIndex }) else {
     throw CommandFailure("No allocations for job \"\(identity.id)\"" + (group.map { " and group \"\($0)\"" } ?? ""))
@@ -436,8 +445,8 @@ let allocFS = Command(
 ) { invocation in
   try invocation.expectArguments(1...2)
   let client = invocation.client
-  let allocation = try givenAllocation(invocation.arguments[0], invocation)
   let path = invocation.arguments.count > 1 ? invocation.arguments[1] : "/"
+  let allocation = try givenAllocation(invocation.arguments[0], task: taskName(in: path), .reading, invocation)
   let base = "/v1/client/fs"
   let info: AllocFileInfo = try client.get(
     "\(base)/stat/\(allocation.id)", ["path": path], namespace: allocation.namespace)
@@ -462,6 +471,13 @@ let allocFS = Command(
   return 0
 }
 
+/// The task that a path in an allocation's directory names: `web` for `web/local/a` and for `alloc/logs/web.stdout.0`.
+private func taskName(in path: String) -> String? {
+  let parts = path.split(separator: "/").filter { $0 != "." }
+  guard parts.starts(with: ["alloc", "logs"]), parts.count == 3 else { return parts.first.map(String.init) }
+  return parts[2].split(separator: ".").dropLast(2).joined(separator: ".")
+}
+
 private func fileTable(_ files: [AllocFileInfo], _ invocation: Invocation) -> Printed {
   let rows = files.map { file in
     [
@@ -482,7 +498,7 @@ let allocStop = Command(
     .bool("no-shutdown-delay", "Ignore shutdown_delay of the group and its tasks."), verboseFlag,
   ], completes: .allocations
 ) { invocation in
-  let allocation = try invocation.client.allocation(prefix: try invocation.onlyArgument())
+  let allocation = try invocation.allocation(try invocation.onlyArgument(), .changing)
   let query = invocation.has("no-shutdown-delay") ? ["no_shutdown_delay": "true"] : [:]
   let response: AllocStopResponse = try invocation.client.put(
     "/v1/allocation/\(allocation.id)/stop", query, body: JSONObject(), namespace: allocation.namespace)
@@ -512,7 +528,7 @@ let allocRestart = Command(
   ], completes: .allocations
 ) { invocation in
   try invocation.expectArguments(1...2)
-  let allocation = try invocation.client.allocation(prefix: invocation.arguments[0])
+  let allocation = try invocation.allocation(invocation.arguments[0], .changing)
   var body = JSONObject()
   if let task = invocation.parsed.value("task") ?? invocation.arguments.dropFirst().first {
     body["TaskName"] = .string(try chosenTask(allocation, task))
@@ -533,7 +549,7 @@ let allocSignal = Command(
   ], completes: .allocations
 ) { invocation in
   try invocation.expectArguments(1...2)
-  let allocation = try invocation.client.allocation(prefix: invocation.arguments[0])
+  let allocation = try invocation.allocation(invocation.arguments[0], .changing)
   var body = JSONObject()
   body["Signal"] = .string(invocation.parsed.value("s") ?? "SIGKILL")
   if let task = invocation.parsed.value("task") ?? invocation.arguments.dropFirst().first {

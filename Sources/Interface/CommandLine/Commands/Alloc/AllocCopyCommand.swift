@@ -27,7 +27,8 @@ let allocCopy = Command(
     throw UsageError(
       "alloc cp takes one <allocation>:<path> and one local path, which begins with ./ if it has a colon")
   }
-  let allocation: Allocation = try givenAllocation(target, invocation)
+  let intent: Intent = source.allocation == nil ? .changing : .reading
+  let allocation: Allocation = try givenAllocation(target, task: invocation.parsed.value("task"), intent, invocation)
   let copy: TaskCopy = TaskCopy(
     source: source, destination: destination, allocation: allocation,
     task: try chosenTask(allocation, invocation.parsed.value("task")), invocation: invocation)

@@ -21,7 +21,7 @@ let allocExec = Command(
   if command.first == "--" { command.removeFirst() }
   guard !command.isEmpty else { throw UsageError("alloc exec needs a command to run in the task, such as /bin/sh") }
   let settings = try SessionSettings(invocation)
-  let allocation = try givenAllocation(target, invocation)
+  let allocation = try givenAllocation(target, task: invocation.parsed.value("task"), .changing, invocation)
   let task = try chosenTask(allocation, invocation.parsed.value("task"))
   let query = ["command": JSON.text(JSONValue.array(command.map { .string($0) })), "task": task]
   return try settings.run("/v1/client/allocation/\(allocation.id)/exec", query, allocation.namespace, invocation)
@@ -47,11 +47,11 @@ let jobAction = Command(
   guard let prefix = parsed.value("job") else { throw UsageError("name the job that has the action with -job") }
   let settings = try SessionSettings(invocation)
   let client = invocation.client
-  let identity = try invocation.jobToChange(prefix: prefix)
+  let identity = try invocation.job(prefix, .changing)
   let path = "/v1/job/\(identity.id.pathEncoded)"
   let allocation: Allocation
   if let id = parsed.value("alloc") {
-    allocation = try client.allocation(prefix: id)
+    allocation = try invocation.allocation(id, .changing)
   } else {
     let actions: [JobAction] = try client.get("\(path)/actions", namespace: identity.namespace)
     let groups = Set(
@@ -63,7 +63,7 @@ let jobAction = Command(
           : "Several groups have an action \"\(name)\", name one with -group: \(groups.sorted().joined(separator: ", "))"
       )
     }
-    allocation = try someAllocation(ofJob: identity.id, group: group, client)
+    allocation = try someAllocation(ofJob: identity, group: group, task: parsed.value("task"), client)
   }
   var query = ["action": name, "allocID": allocation.id.description]
   if let task = parsed.value("task") { query["task"] = task }

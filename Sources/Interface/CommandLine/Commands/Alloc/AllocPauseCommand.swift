@@ -15,7 +15,7 @@ let allocPause = Command(
   guard ["pause", "run", "scheduled"].contains(state) else {
     throw UsageError("-state is \"\(state)\": it must be pause, run or scheduled")
   }
-  let allocation = try invocation.client.allocation(prefix: invocation.arguments[0])
+  let allocation = try invocation.allocation(invocation.arguments[0], .changing)
   let task = try chosenTask(allocation, invocation.parsed.value("task") ?? invocation.arguments.dropFirst().first)
   let path = "/v1/client/allocation/\(allocation.id)/pause"
   if invocation.has("status") {

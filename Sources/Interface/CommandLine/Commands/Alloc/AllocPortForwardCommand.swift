@@ -23,7 +23,8 @@ let allocPortForward = Command(
     throw UsageError("alloc port-forward takes an allocation and ports, such as 8080:http")
   }
   let ports = try invocation.arguments.dropFirst().map { try ForwardedPort($0) }
-  let allocation = try givenAllocation(invocation.arguments[0], invocation)
+  // Whatever connects may write.
+  let allocation = try givenAllocation(invocation.arguments[0], task: nil, .changing, invocation)
   let forwarders = try ports.map { try PortForwarder($0, to: allocation, invocation) }
   for forwarder in forwarders {
     invocation.terminal.print(

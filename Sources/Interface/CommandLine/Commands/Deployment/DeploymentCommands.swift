@@ -35,7 +35,7 @@ let deploymentStatus = Command(
   ], completes: .deployments
 ) { invocation in
   guard !invocation.arguments.isEmpty else { return try listDeployments(invocation) }
-  let deployment = try invocation.client.deployment(prefix: try invocation.onlyArgument())
+  let deployment = try invocation.deployment(try invocation.onlyArgument(), .reading)
   if invocation.has("monitor") {
     return try Monitor(invocation).deployment(deployment.id, pause: try invocation.parsed.duration("wait") ?? .zero)
   }
@@ -78,14 +78,14 @@ let deploymentFail = Command(
   path: ["deployment", "fail"], arguments: "<deployment>", summary: "Mark a deployment as failed",
   flags: [detachFlag, verboseFlag], completes: .deployments
 ) { invocation in
-  let deployment = try invocation.client.deployment(prefix: try invocation.onlyArgument())
+  let deployment = try invocation.deployment(try invocation.onlyArgument(), .changing)
   let response: DeploymentUpdateResponse = try invocation.client.put(
     "/v1/deployment/fail/\(deployment.id)", body: JSONObject(), namespace: deployment.namespace)
   return try finish(response, "Deployment \"\(deployment.id)\" failed", invocation)
 }
 
 private func setPaused(_ isPaused: Bool, _ invocation: Invocation) throws -> Int32 {
-  let deployment = try invocation.client.deployment(prefix: try invocation.onlyArgument())
+  let deployment = try invocation.deployment(try invocation.onlyArgument(), .changing)
   var request = DeploymentPauseRequest()
   request.deploymentID = deployment.id
   request.pause = isPaused
@@ -114,7 +114,7 @@ let deploymentUnblock = Command(
   summary: "Unblock a deployment that is waiting for other regions", flags: [detachFlag, verboseFlag],
   completes: .deployments
 ) { invocation in
-  let deployment = try invocation.client.deployment(prefix: try invocation.onlyArgument())
+  let deployment = try invocation.deployment(try invocation.onlyArgument(), .changing)
   let response: DeploymentUpdateResponse = try invocation.client.put(
     "/v1/deployment/unblock/\(deployment.id)", body: JSONObject(), namespace: deployment.namespace)
   return try finish(response, "Deployment \"\(deployment.id)\" unblocked", invocation)
@@ -145,7 +145,7 @@ let deploymentPromote = Command(
   details: promotionDetails,
   flags: [groupFlag, detachFlag, verboseFlag], completes: .deployments
 ) { invocation in
-  try promote(try invocation.client.deployment(prefix: try invocation.onlyArgument()), invocation)
+  try promote(try invocation.deployment(try invocation.onlyArgument(), .changing), invocation)
 }
 
 let jobPromote = Command(
@@ -157,7 +157,7 @@ let jobPromote = Command(
     detachFlag, verboseFlag,
   ], completes: .jobs
 ) { invocation in
-  let identity = try invocation.jobToChange(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .changing)
   if invocation.has("templates") {
     var request: DeploymentPromoteRequest = DeploymentPromoteRequest()
     request.groups = invocation.parsed.all("group")

@@ -8,7 +8,7 @@ let evalStatus = Command(
   completes: .evaluations
 ) { invocation in
   let client = invocation.client
-  let evaluation = try client.evaluation(prefix: try invocation.onlyArgument())
+  let evaluation = try invocation.evaluation(try invocation.onlyArgument(), .reading)
   if invocation.has("monitor") { return try Monitor(invocation).evaluation(evaluation.id) }
   if try invocation.printedRaw(JSON.encode(evaluation)) { return 0 }
   let terminal = invocation.terminal
@@ -99,16 +99,20 @@ let evalDelete = Command(
   var body = JSONObject()
   if let prefix = invocation.arguments.first {
     guard invocation.parsed.value("filter") == nil else { throw UsageError("give an evaluation or -filter, not both") }
-    body["EvalIDs"] = .array([.string(try client.evaluation(prefix: prefix).id.description)])
+    body["EvalIDs"] = .array([.string(try invocation.evaluation(prefix, .changing).id.description)])
   } else if let filter = invocation.parsed.value("filter") {
     body["Filter"] = .string(filter)
   } else {
     throw UsageError("an evaluation or -filter is needed")
   }
   if invocation.terminal.isInteractive, !invocation.has("yes") {
-    guard confirm("Are you sure you want to delete these evaluations? [y/N] ", invocation.terminal) else { return 0 }
+    guard confirm("Are you sure you want to delete these evaluations? [y/N] ", invocation.terminal) else {
+      throw CommandFailure("No evaluation was deleted")
+    }
   }
   let answer: JSONValue = try client.delete("/v1/evaluations", body: body)
-  invocation.terminal.print("Successfully deleted \(answer["Count"]?.integer(in: 0...Int.max) ?? 0) evaluation(s)")
+  let count: Int = answer["Count"]?.integer(in: 0...Int.max) ?? 0
+  if count == 0, invocation.arguments.isEmpty { throw CommandFailure("No evaluation matches the filter") }
+  invocation.terminal.print("Successfully deleted \(count) evaluation(s)")
   return 0
 }

@@ -44,7 +44,7 @@ private let agentChoiceFlags: [Flag] = [
 ]
 
 private func printLog(_ path: String, _ given: [String: String], _ invocation: Invocation) throws -> Int32 {
-  var query: [String: String] = given.merging(try nodeQuery(invocation)) { $1 }
+  var query: [String: String] = given.merging(try nodeQuery(invocation, .reading)) { $1 }
   query["server_id"] = invocation.parsed.value("server-id")
   try invocation.client.stream(path, query) { invocation.terminal.write(bytes: $0) }
   return 0

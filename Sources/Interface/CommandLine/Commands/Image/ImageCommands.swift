@@ -9,7 +9,7 @@ private let imageList: Command = Command(
   path: ["image", "list"], summary: "List the images of a node",
   flags: readFlags + [nodeFlag, .bool("verbose", "Show full ids and the tasks that use each image.")]
 ) { invocation in
-  let bytes = try invocation.client.raw("/v1/client/images", try nodeQuery(invocation))
+  let bytes = try invocation.client.raw("/v1/client/images", try nodeQuery(invocation, .reading))
   guard let images = try invocation.decode([ImageSummary].self, bytes) else { return 0 }
   invocation.terminal.print(images.isEmpty ? "No images" : table(of: images, isVerbose: invocation.has("verbose")))
   return 0
@@ -37,7 +37,8 @@ private let imagePull: Command = Command(
   }
   var pending: [UInt8] = []
   var last = ImagePullUpdate()
-  try invocation.client.stream("/v1/client/images/pull", try nodeQuery(invocation), body: JSON.encode(order)) { chunk in
+  try invocation.client.stream("/v1/client/images/pull", try nodeQuery(invocation, .changing), body: JSON.encode(order))
+  { chunk in
     pending += chunk
     while let end = pending.firstIndex(of: 0x0A) {
       last = (try? JSON.decode(ImagePullUpdate.self, from: Array(pending[..<end]))) ?? ImagePullUpdate()
@@ -57,7 +58,7 @@ private let imagePrune: Command = Command(
   path: ["image", "prune"], summary: "Remove the images of a node that no task uses",
   flags: [nodeFlag, .bool("all", "Also remove images that were loaded with `image load`.")]
 ) { invocation in
-  var query: [String: String] = try nodeQuery(invocation)
+  var query: [String: String] = try nodeQuery(invocation, .changing)
   if invocation.has("all") { query["all"] = "true" }
   let removed: RemovedImages = try invocation.client.put(
     "/v1/client/images/prune", query, body: JSONObject())

@@ -34,7 +34,7 @@ let jobDispatch = Command(
     throw UsageError("the rows and the payload cannot both come from standard input")
   }
   let client = invocation.client
-  let identity = try invocation.jobToChange(prefix: invocation.arguments[0])
+  let identity = try invocation.job(invocation.arguments[0], .changing)
   var request = JobDispatchRequest()
   request.jobID = identity.id
   if invocation.arguments.count == 2 { request.payload = Blob(try LocalFile.read(invocation.arguments[1])) }
@@ -73,7 +73,7 @@ let jobPeriodicForce = Command(
   details: "The job is launched even if overlap is prohibited and an earlier launch is still running.",
   flags: [detachFlag, verboseFlag], completes: .jobs
 ) { invocation in
-  let identity = try invocation.jobToChange(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .changing)
   let response: PeriodicForceResponse = try invocation.client.put(
     "/v1/job/\(identity.id.pathEncoded)/periodic/force", body: JSONObject(), namespace: identity.namespace)
   invocation.terminal.print("Force periodic successful")

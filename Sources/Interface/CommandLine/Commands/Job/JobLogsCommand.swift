@@ -18,7 +18,7 @@ let jobLogs = Command(
   let lines: Int? = try invocation.parsed.integer("n")
   if let lines, lines < 0 || !invocation.has("tail") { throw UsageError("-n takes 0 or more lines, and needs -tail") }
   let filter: LogFilter = try .init(invocation)
-  let identity = try invocation.client.jobIdentity(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .reading)
   let job: Job = try invocation.client.get("/v1/job/\(identity.id.pathEncoded)", namespace: identity.namespace)
   let selection = try JobLogSelection(job, id: identity.id, namespace: identity.namespace, invocation)
   let first: [AllocationListStub] = try selection.allocations()

@@ -12,15 +12,10 @@ let jobRecoverDisk: Command = .init(
   flags: [], completes: .jobs
 ) { invocation in
   try invocation.expectArguments(2...2)
-  let job = try invocation.jobToChange(prefix: invocation.arguments[0])
-  let prefix = invocation.arguments[1]
-
-  let copies = try invocation.client.rescuedDisks(ofJob: job.id, namespace: job.namespace).filter {
-    !prefix.isEmpty && $0.id.description.hasPrefix(prefix)
-  }
-  guard let copy = copies.first, copies.count == 1 else {
-    throw CommandFailure(
-      "\"\(prefix)\" matches \(copies.count) rescued disks of job \"\(job.id)\": see the job's status")
+  let job = try invocation.job(invocation.arguments[0], .changing)
+  let copies = try invocation.client.rescuedDisks(ofJob: job.id, namespace: job.namespace)
+  let copy = try invocation.resolve(invocation.arguments[1], .changing, kind: "rescued disk", among: copies) {
+    Naming(id: "\($0.id)", detail: $0.nodeName)
   }
 
   let _: JSONValue = try invocation.client.put(

@@ -39,7 +39,7 @@ let jobRestart = Command(
     throw UsageError("-on-error is \"ask\" or \"fail\", not \"\(action)\"")
   }
   if invocation.has("all-tasks"), !tasks.isEmpty { throw UsageError("give one of -task and -all-tasks") }
-  let identity = try invocation.jobToChange(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .changing)
   let groups = invocation.parsed.all("group")
   let all: [AllocationListStub] = try client.get(
     "/v1/job/\(identity.id.pathEncoded)/allocations", namespace: identity.namespace)
@@ -48,16 +48,13 @@ let jobRestart = Command(
       && (groups.isEmpty || groups.contains(allocation.taskGroup))
       && (tasks.isEmpty || tasks.contains { allocation.taskStates[$0] != nil })
   }.sorted { ($0.name, $0.id) < ($1.name, $1.id) }
-  if running.isEmpty {
-    try requireNothingWanted(of: JobIdentity(identity.namespace, identity.id), invocation)
-    terminal.print("No allocations to restart")
-    return 0
+  if running.isEmpty { throw try nothingToRestart(of: JobIdentity(identity.namespace, identity.id), invocation) }
+  // A name that is misspelt must not pass because another one is right.
+  if let idle = groups.first(where: { name in !running.contains { $0.taskGroup == name } }) {
+    throw CommandFailure("No running allocation of job \"\(identity.id)\" is of group \"\(idle)\"")
   }
-  for name in groups where !running.contains(where: { $0.taskGroup == name }) {
-    terminal.printError("Warning: group \"\(name)\" has no running allocation to restart")
-  }
-  for name in tasks where !running.contains(where: { $0.taskStates[name] != nil }) {
-    terminal.printError("Warning: no running allocation has a task \"\(name)\" to restart")
+  if let idle = tasks.first(where: { name in !running.contains { $0.taskStates[name] != nil } }) {
+    throw CommandFailure("No running allocation of job \"\(identity.id)\" has a task \"\(idle)\"")
   }
 
   if invocation.has("reschedule"), running[0].jobType == JobType.sysbatch.rawValue {
@@ -78,20 +75,20 @@ let jobRestart = Command(
   return try run.restart(running, batchSize: size)
 }
 
-/// Restarting nothing is a success only if nothing should run.
-private func requireNothingWanted(of job: JobIdentity, _ invocation: Invocation) throws {
-  guard let health = try invocation.client.health(of: job), !health.groups.isEmpty else { return }
-
+/// Says why no allocation is selected.
+private func nothingToRestart(of job: JobIdentity, _ invocation: Invocation) throws -> CommandFailure {
+  let groups = try invocation.client.health(of: job)?.groups ?? []
   let names = invocation.parsed.all("group")
-  if let unknown = Set(names).subtracting(health.groups.map(\.name)).min() {
-    throw CommandFailure("Job \"\(job.id)\" has no group \"\(unknown)\"")
+  if !groups.isEmpty, let unknown = Set(names).subtracting(groups.map(\.name)).min() {
+    return CommandFailure("Job \"\(job.id)\" has no group \"\(unknown)\"")
   }
 
-  let selected = health.groups.filter { names.isEmpty || names.contains($0.name) }
-  guard let group = selected.first(where: { $0.wanted > 0 || !$0.waitReason.isZero }) else { return }
-
+  let selected = groups.filter { names.isEmpty || names.contains($0.name) }
+  guard let group = selected.first(where: { $0.wanted > 0 || !$0.waitReason.isZero }) else {
+    return CommandFailure("No allocations to restart")
+  }
   let cause = group.reason.isEmpty ? "no running allocation has such a task" : group.reason
-  throw CommandFailure("No allocations to restart: \(cause)")
+  return CommandFailure("No allocations to restart: \(cause)")
 }
 
 /// What happens between two batches.

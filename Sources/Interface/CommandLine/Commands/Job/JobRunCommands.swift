@@ -109,8 +109,8 @@ let jobPlan = Command(
   path: ["job", "plan"], aliases: [["plan"]], arguments: "<path>",
   summary: "Show what job run would change, without changing anything",
   details: """
-    Exit status: 0 if no allocation would be created, updated or destroyed, 1 if
-    some would, 255 if planning failed.
+    Exit status: 0 if nothing would change, 1 if the job or an allocation would,
+    255 if planning failed.
     """,
   flags: jobspecFlags + [
     .bool("diff", "Show the differences from the registered job. Default: true."),
@@ -134,7 +134,7 @@ let jobPlan = Command(
     var request = JobPlanRequest()
     request.job = job
     request.refreshImages = invocation.has("refresh-images")
-    request.diff = invocation.parsed.value("diff") != "false"
+    request.diff = !isRaw || invocation.parsed.value("diff") != "false"
     let plan: JSONValue = try asked.client.put(
       "/v1/job/\(job.id.pathEncoded)/plan", body: request, namespace: job.namespace)
     let response: JobPlanResponse = try JSON.decode(JobPlanResponse.self, from: JSON.encode(plan))
@@ -144,6 +144,8 @@ let jobPlan = Command(
       printPlan(response, asked)
     }
     if asked.region == home.region { index = response.jobModifyIndex }
+    // A job without instances changes although no allocation does.
+    if let diff = response.diff, diff.type != .none { changes = true }
     for updates in (response.annotations?.desiredTGUpdates ?? [:]).values
     where updates.place + updates.stop + updates.migrate + updates.destructiveUpdate + updates.canary
       + updates.inPlaceUpdate > 0
@@ -281,7 +283,7 @@ let jobInspect = Command(
     return 0
   }
   try invocation.expectArguments(0...1)
-  let identity = try client.jobIdentity(prefix: prefix)
+  let identity = try invocation.job(prefix, .reading)
   if invocation.has("hcl") { return try printSource(identity, invocation) }
   var job: JSONValue = try client.get("/v1/job/\(identity.id.pathEncoded)", namespace: identity.namespace)
   if let version = try invocation.parsed.unsigned("version") {
@@ -331,7 +333,7 @@ let jobStop = Command(
     .bool("global", "Stop a multiregion job in all its regions."),
     .bool("no-shutdown-delay", "Ignore shutdown_delay of groups and tasks."),
     .value("eval-priority", "priority", "The priority of the resulting evaluation."),
-    .bool("yes", "Do not ask for confirmation, even for a prefix."),
+    .bool("yes", "Never ask: refuse a prefix instead of offering its match."),
     verboseFlag,
   ], completes: .jobs
 ) { invocation in
@@ -341,7 +343,7 @@ let jobStop = Command(
   for prefix in invocation.arguments {
     let identity: (id: String, namespace: String)
     do {
-      identity = try invocation.jobToChange(prefix: prefix, scriptsNeedYes: true)
+      identity = try invocation.job(prefix, .changing)
     } catch let failure as CommandFailure {
       // The others are stopped all the same.
       invocation.terminal.printError(failure.description)
@@ -371,7 +373,7 @@ let jobStart = Command(
   flags: [detachFlag, verboseFlag], completes: .jobs
 ) { invocation in
   let client = invocation.client
-  let identity = try invocation.jobToChange(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .changing)
   let path = "/v1/job/\(identity.id.pathEncoded)"
   var job: Job = try client.get(path, namespace: identity.namespace)
   guard job.stop == true else {
@@ -408,7 +410,7 @@ let jobEval = Command(
     detachFlag, verboseFlag,
   ], completes: .jobs
 ) { invocation in
-  let identity = try invocation.jobToChange(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .changing)
   var request = JobEvaluateRequest()
   request.jobID = identity.id
   request.evalOptions.forceReschedule = invocation.has("force-reschedule")

@@ -6,7 +6,7 @@ func printRunHistory(_ invocation: Invocation) throws -> Int32 {
   for flag in ["p", "diff-version", "diff-tag"] where invocation.has(flag) || invocation.parsed.value(flag) != nil {
     throw UsageError("-\(flag) compares versions and cannot be combined with -runs")
   }
-  let (id, all) = try recordedRuns(of: try invocation.onlyArgument(), invocation.client)
+  let (id, all) = try recordedRuns(of: try invocation.onlyArgument(), invocation)
   let version: UInt64? = try invocation.parsed.unsigned("version")
   let runs: [TaskRun] = all.filter { version == nil || $0.jobVersion == version }
   if try invocation.printedRaw(JSON.encode(runs)) { return 0 }
@@ -26,11 +26,12 @@ func printRunHistory(_ invocation: Invocation) throws -> Int32 {
 }
 
 /// The exact ID is tried first, because a job that was garbage collected is in no list.
-private func recordedRuns(of prefix: String, _ client: APIClient) throws -> (id: String, runs: [TaskRun]) {
+private func recordedRuns(of prefix: String, _ invocation: Invocation) throws -> (id: String, runs: [TaskRun]) {
+  let client = invocation.client
   if !prefix.isEmpty, let runs: [TaskRun] = try client.optional("/v1/job/\(prefix.pathEncoded)/runs") {
     return (prefix, runs)
   }
-  let job = try client.jobIdentity(prefix: prefix)
+  let job = try invocation.job(prefix, .reading)
   return (job.id, try client.get("/v1/job/\(job.id.pathEncoded)/runs", namespace: job.namespace))
 }
 

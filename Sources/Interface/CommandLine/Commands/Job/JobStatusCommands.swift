@@ -62,7 +62,7 @@ func jobTable(_ jobs: [JobListStub], showsNamespace: Bool, health: HealthColumns
 
 private func showJob(_ prefix: String, _ invocation: Invocation) throws -> Int32 {
   let client = invocation.client
-  let identity = try client.jobIdentity(prefix: prefix)
+  let identity = try invocation.job(prefix, .reading)
   let path = "/v1/job/\(identity.id.pathEncoded)"
   if try invocation.printedRaw(value: .array([statusDocument(identity.id, identity.namespace, invocation)])) {
     return 0
@@ -269,7 +269,7 @@ let jobAllocs = Command(
   flags: readFlags + [.bool("all", "Include those of earlier jobs with the same ID."), verboseFlag], completes: .jobs
 ) { invocation in
   let client = invocation.client
-  let identity = try client.jobIdentity(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .reading)
   let bytes = try client.raw(
     "/v1/job/\(identity.id.pathEncoded)/allocations", invocation.has("all") ? ["all": "true"] : [:],
     namespace: identity.namespace)
@@ -287,7 +287,7 @@ let jobDeployments = Command(
   completes: .jobs
 ) { invocation in
   let client = invocation.client
-  let identity = try client.jobIdentity(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .reading)
   if invocation.has("latest") {
     let latest: Deployment? = try client.get(
       "/v1/job/\(identity.id.pathEncoded)/deployment", namespace: identity.namespace)

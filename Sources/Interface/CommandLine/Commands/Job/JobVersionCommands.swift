@@ -10,7 +10,7 @@ let jobTagApply = Command(
   ], completes: .jobs
 ) { invocation in
   let client = invocation.client
-  let identity = try invocation.jobToChange(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .changing)
   guard let name = invocation.parsed.value("name"), !name.isEmpty else { throw UsageError("a -name is needed") }
   var request = JobTagRequest()
   request.name = name
@@ -33,7 +33,7 @@ let jobTagUnset = Command(
   flags: [.value("name", "name", "The name of the tag.")], completes: .jobs
 ) { invocation in
   let client = invocation.client
-  let identity = try invocation.jobToChange(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .changing)
   guard let name = invocation.parsed.value("name"), !name.isEmpty else { throw UsageError("a -name is needed") }
   let _: JSONValue = try client.delete(
     "/v1/job/\(identity.id.pathEncoded)/versions/\(name.pathEncoded)/tag", namespace: identity.namespace)
@@ -49,7 +49,7 @@ let jobRevert = Command(
   ], completes: .jobs
 ) { invocation in
   try invocation.expectArguments(2...2)
-  let identity = try invocation.jobToChange(prefix: invocation.arguments[0])
+  let identity = try invocation.job(invocation.arguments[0], .changing)
   var request = JobRevertRequest()
   request.jobID = identity.id
   if let version = UInt64(invocation.arguments[1]) {
@@ -80,7 +80,7 @@ let jobHistory = Command(
 ) { invocation in
   if invocation.has("runs") { return try printRunHistory(invocation) }
   let client = invocation.client
-  let identity = try client.jobIdentity(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .reading)
   var query = ["diffs": "true"]
   if let version = try invocation.parsed.unsigned("diff-version") { query["diff_version"] = "\(version)" }
   if let tag = invocation.parsed.value("diff-tag") { query["diff_tag"] = tag }

@@ -6,7 +6,7 @@ let jobWhy = Command(
   flags: readFlags + [verboseFlag], completes: .jobs
 ) { invocation in
   let client = invocation.client
-  let identity = try client.jobIdentity(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .reading)
   let bytes = try client.raw("/v1/job/\(identity.id.pathEncoded)/why", namespace: identity.namespace)
   guard let response = try invocation.decode(JobWhyResponse.self, bytes) else { return 0 }
   let terminal = invocation.terminal

@@ -61,7 +61,7 @@ private func rulePath(_ invocation: Invocation) throws -> String {
   "/v1/acl/binding-rule/\(try invocation.onlyArgument().pathEncoded)"
 }
 
-private func withFlags(_ old: BindingRule, _ invocation: Invocation) -> BindingRule {
+private func withFlags(_ old: BindingRule, _ invocation: Invocation) throws -> BindingRule {
   let parsed: ParsedArguments = invocation.parsed
   var rule: BindingRule = old
   rule.description = parsed.value("description") ?? old.description
@@ -69,6 +69,15 @@ private func withFlags(_ old: BindingRule, _ invocation: Invocation) -> BindingR
   rule.selector = parsed.value("selector") ?? old.selector
   rule.bindType = parsed.value("bind-type") ?? old.bindType
   rule.bindName = parsed.value("bind-name") ?? (rule.bindType == "management" ? "" : old.bindName)
+
+  // A name with a claim in it is known only at a login.
+  if let name = parsed.value("bind-name"), !name.contains("${") {
+    if rule.bindType == "policy" { try invocation.requirePolicy(name) }
+    if rule.bindType == "role" {
+      try invocation.requireExisting(
+        "role", name, at: "/v1/acl/role/name/\(name.pathEncoded)", listing: "acl role list")
+    }
+  }
   return rule
 }
 

@@ -77,7 +77,7 @@ let nodeEligibility = Command(
   guard invocation.has("enable") != invocation.has("disable") else {
     throw UsageError("give one of -enable and -disable")
   }
-  let node = try client.node(prefixOrName: try nodeArgument(invocation))
+  let node = try invocation.node(try nodeArgument(invocation), .changing)
   var body = JSONObject()
   body["Eligibility"] = invocation.has("enable") ? "eligible" : "ineligible"
   try client.send("/v1/node/\(node.id)/eligibility", body: body)

@@ -11,7 +11,7 @@ struct NodeDetails {
   init(_ invocation: Invocation) { self.invocation = invocation }
 
   func show(_ prefix: String) throws -> Int32 {
-    let node = try client.node(prefixOrName: prefix)
+    let node = try invocation.node(prefix, .reading)
     if try invocation.printedRaw(JSON.encode(node)) { return 0 }
     // The node may be out of reach: its own figures are then left out.
     let stats: HostStats? = try? client.get("/v1/client/stats", ["node_id": node.id.description])

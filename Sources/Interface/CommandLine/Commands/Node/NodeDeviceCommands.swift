@@ -33,7 +33,7 @@ private func changeDevice(_ action: String, _ invocation: Invocation) throws -> 
     throw UsageError("give a node and a device ID")
   }
 
-  let node: Identifier = try invocation.client.node(prefixOrName: invocation.arguments[0]).id
+  let node: Identifier = try invocation.node(invocation.arguments[0], .changing).id
   let body: JSONValue = ["Reason": .string(invocation.parsed.value("reason") ?? "")]
   let path: String = "/v1/client/device/\(invocation.arguments[1].pathEncoded)/\(action)"
   return try invocation.client.put(path, ["node_id": node.description], body: body)

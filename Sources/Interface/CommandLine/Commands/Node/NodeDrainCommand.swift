@@ -36,7 +36,7 @@ let nodeDrain = Command(
   guard actions.count == 1 || actions == ["enable", "monitor"] else {
     throw UsageError("give one of -enable, -disable and -monitor")
   }
-  let node = try client.node(prefixOrName: try nodeArgument(invocation))
+  let node = try invocation.node(try nodeArgument(invocation), actions == ["monitor"] ? .reading : .changing)
   if actions == ["monitor"] {
     if invocation.has("dry-run") { throw UsageError("-dry-run goes with -enable") }
     // Nothing to follow is what was hoped for: scripts wait with this until a node is empty.

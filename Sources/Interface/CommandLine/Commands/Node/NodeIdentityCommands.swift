@@ -9,7 +9,8 @@ let nodeIdentityGet: Command = Command(
     """,
   flags: readFlags, completes: .nodes
 ) { invocation in
-  let answer: JSONValue = try invocation.client.get("/v1/client/identity", ["node_id": try givenNode(invocation)])
+  let answer: JSONValue = try invocation.client.get(
+    "/v1/client/identity", ["node_id": try invocation.nodeID(invocation.onlyArgument(), .reading).description])
   let claims: JSONValue = answer["Claims"] ?? .null
   if try invocation.printedRaw(value: claims) { return 0 }
   let rows: [[String]] = (claims.objectValue?.members ?? []).sorted { $0.key < $1.key }.map { name, value in
@@ -27,12 +28,7 @@ let nodeIdentityRenew: Command = Command(
   details: "The node keeps its ID, its secret and its allocations.", completes: .nodes
 ) { invocation in
   try invocation.client.send(
-    "/v1/client/identity/renew", body: ["NodeID": .string(try givenNode(invocation))] as JSONObject)
+    "/v1/client/identity/renew",
+    body: ["NodeID": .string(try invocation.nodeID(invocation.onlyArgument(), .changing).description)] as JSONObject)
   return 0
-}
-
-/// A whole id needs no right to list nodes.
-private func givenNode(_ invocation: Invocation) throws -> String {
-  let text: String = try invocation.onlyArgument()
-  return try Identifier(text)?.isNone == false ? text : invocation.client.node(prefixOrName: text).id.description
 }

@@ -90,10 +90,12 @@ private struct DebugCapture {
       throw CommandFailure("No server is called \"\(unknown)\": `serai server members` lists their names")
     }
     let all: [NodeListStub] = try client.get("/v1/nodes", stale)
-    let wantedNodes = Self.list(parsed.value("node-id"))
+    let wantedNodes = try Self.list(parsed.value("node-id"))?.map {
+      try invocation.resolve($0, .reading, kind: "node", among: all, naming: \.naming).id
+    }
     let chosen = all.filter { node in
       (parsed.value("node-class") ?? node.nodeClass) == node.nodeClass
-        && wantedNodes?.contains { node.id.description.hasPrefix($0.lowercased()) } != false
+        && wantedNodes?.contains(node.id) != false
     }
     let limit = try parsed.integer("max-nodes") ?? 10
     nodes = chosen.prefix(limit > 0 ? limit : .max).map(\.id)

@@ -15,7 +15,7 @@ let jobScale = Command(
 ) { invocation in
   try invocation.expectArguments(2...3)
   let client = invocation.client
-  let identity = try invocation.jobToChange(prefix: invocation.arguments[0])
+  let identity = try invocation.job(invocation.arguments[0], .changing)
   guard let text = invocation.arguments.last, let count = Int64(text), count >= 0 else {
     throw UsageError("a count is a whole number, not \"\(invocation.arguments.last ?? "")\"")
   }
@@ -49,7 +49,7 @@ let jobScalingEvents = Command(
   flags: readFlags + [verboseFlag], completes: .jobs
 ) { invocation in
   let client = invocation.client
-  let identity = try client.jobIdentity(prefix: try invocation.onlyArgument())
+  let identity = try invocation.job(try invocation.onlyArgument(), .reading)
   let bytes = try client.raw("/v1/job/\(identity.id.pathEncoded)/scale", namespace: identity.namespace)
   guard let status = try invocation.decode(JobScaleStatus.self, bytes) else { return 0 }
   let events = status.taskGroups.flatMap { name, group in group.events.map { (name, $0) } }
@@ -103,11 +103,8 @@ let scalingPolicyInfo = Command(
   let prefix = try invocation.onlyArgument()
   let client = invocation.client
   let policies: [ScalingPolicyListStub] = try client.get("/v1/scaling/policies", namespace: "*")
-  let found = policies.filter { $0.id.hasPrefix(prefix.lowercased()) }
-  guard let only = found.first else { throw CommandFailure("No scaling policy with prefix or id \"\(prefix)\" found") }
-  guard found.count == 1 else {
-    let list: Printed = Printed(list: found.map { "  \($0.id)  \(targetText($0.target))" })
-    throw CommandFailure("Prefix matched multiple scaling policies:\n\(list)")
+  let only = try invocation.resolve(prefix, .reading, kind: "scaling policy", among: policies) {
+    Naming(id: $0.id, detail: targetText($0.target))
   }
   guard let policy = try invocation.fetch(ScalingPolicy.self, "/v1/scaling/policy/\(only.id)") else { return 0 }
   var text = Table.keyValues([

@@ -18,12 +18,7 @@ let scalingStatus: Command = Command(
         ? "No policies found" : Table.columns(["Policy", "Count", "Min", "Max", "Status", "Description"], rows))
     return 0
   }
-  let found: [AutoscalerPolicyStatus] =
-    all.first { $0.name == name }.map { [$0] } ?? all.filter { $0.name.hasPrefix(name) }
-  guard let policy = found.first else { throw CommandFailure("No policy with prefix or name \"\(name)\" found") }
-  guard found.count == 1 else {
-    throw CommandFailure("Prefix matched multiple policies:\n" + Printed(list: found.map { "  " + $0.name }))
-  }
+  let policy = try invocation.resolve(name, .reading, kind: "scaling policy", among: all) { Naming(name: $0.name) }
   if try invocation.printedRaw(JSON.encode(policy)) { return 0 }
   invocation.terminal.print(
     Table.keyValues([

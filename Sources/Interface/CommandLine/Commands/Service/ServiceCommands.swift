@@ -91,7 +91,7 @@ let allocChecks = Command(
   flags: readFlags + [verboseFlag], completes: .allocations
 ) { invocation in
   let client = invocation.client
-  let allocation = try client.allocation(prefix: try invocation.onlyArgument())
+  let allocation = try invocation.allocation(try invocation.onlyArgument(), .reading)
   let bytes = try client.raw("/v1/client/allocation/\(allocation.id)/checks")
   if try invocation.printedRaw(bytes) { return 0 }
   let checks = inOrder(try JSON.decode([String: CheckResult].self, from: bytes))

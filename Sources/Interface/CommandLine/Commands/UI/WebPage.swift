@@ -103,7 +103,7 @@ extension WebPage {
     guard found.count == 1 else {
       throw CommandFailure("\"\(identifier)\" matches \(found.joined(separator: " and ")): give more of the ID")
     }
-    try self.init(kind: kind, identifier, invocation.client)
+    try self.init(kind: kind, identifier, invocation)
   }
 
   /// The page that shows what a command with `-ui` has shown; nil for commands that open their page themselves.
@@ -124,30 +124,30 @@ extension WebPage {
       } else {
         self.init(path: "variables/var/\(path.pathEncoded)@\((invocation.settings.namespace ?? "default").pathEncoded)")
       }
-    case (_, let identifier?): try self.init(kind: noun + "s", identifier, invocation.client)
+    case (_, let identifier?): try self.init(kind: noun + "s", identifier, invocation)
     case (_, nil): self.init(path: lists[noun] ?? "")
     }
   }
 
   private static let searchedKinds: [String] = ["jobs", "allocs", "nodes", "evals"]
 
-  private init(kind: String, _ prefix: String, _ client: APIClient) throws {
+  private init(kind: String, _ prefix: String, _ invocation: Invocation) throws {
     switch kind {
     case "allocs":
-      let id: String = "\(try client.allocation(prefix: prefix).id)"
+      let id: String = "\(try invocation.allocation(prefix, .reading).id)"
       self.init(path: "allocations/\(id)", arguments: [id])
     case "nodes":
-      let id: String = "\(try client.node(prefixOrName: prefix).id)"
+      let id: String = "\(try invocation.node(prefix, .reading).id)"
       self.init(path: "clients/\(id)", arguments: [id])
     case "evals":
-      let id: String = "\(try client.evaluation(prefix: prefix).id)"
+      let id: String = "\(try invocation.evaluation(prefix, .reading).id)"
       self.init(path: "evaluations", query: ["currentEval": id], arguments: [id])
     case "deployments":
-      let deployment: Deployment = try client.deployment(prefix: prefix)
+      let deployment: Deployment = try invocation.deployment(prefix, .reading)
       let job: WebPage = .job(deployment.jobID, namespace: deployment.namespace)
       self.init(path: job.path + "/deployments", arguments: job.arguments)
     default:
-      let job = try client.jobIdentity(prefix: prefix)
+      let job = try invocation.job(prefix, .reading)
       self = .job(job.id, namespace: job.namespace)
     }
   }

@@ -227,6 +227,7 @@ let variablePurge = Command(
   let path: String = try intendedPath(try invocation.onlyArgument(), invocation)
   var query: [String: String] = [:]
   if let index = try invocation.parsed.unsigned("check-index") { query["cas"] = "\(index)" }
+  try invocation.requireExisting("variable", path, at: variablePath(path), listing: "var list")
   do {
     try invocation.client.remove(variablePath(path), query)
   } catch let error as APIError where error.status == .conflict {

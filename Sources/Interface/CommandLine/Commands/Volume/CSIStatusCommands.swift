@@ -9,7 +9,7 @@ struct CSIVolumeStatus {
 
   func run() throws {
     guard let prefix = invocation.arguments.first else { return try list() }
-    let stub: CSIVolumeListStub = try invocation.client.csiVolume(prefix: prefix)
+    let stub: CSIVolumeListStub = try invocation.csiVolume(prefix, .reading)
     let bytes: [UInt8] = try invocation.client.raw(csiPath(stub.id), namespace: stub.namespace)
     if try !invocation.printedRaw(bytes) { show(try JSON.decode(CSIVolume.self, from: bytes)) }
   }
@@ -98,7 +98,7 @@ let pluginStatus = Command(
     invocation.terminal.print(plugins.isEmpty ? "No CSI plugins" : csiPluginTable(plugins))
     return 0
   }
-  let bytes = try invocation.client.raw("/v1/plugin/csi/\(invocation.client.csiPlugin(prefix: prefix).pathEncoded)")
+  let bytes = try invocation.client.raw("/v1/plugin/csi/\(invocation.csiPlugin(prefix, .reading).pathEncoded)")
   if try !invocation.printedRaw(bytes) { show(try JSON.decode(CSIPlugin.self, from: bytes), invocation) }
   return 0
 }

@@ -18,22 +18,8 @@ func putCSIVolume(_ file: VolumeFile, isCreation: Bool, _ invocation: Invocation
   }
 }
 
-/// The volume whose data a command is to delete. A script, or a command that is repeated, may name a volume that is gone, and
-/// mean none of those that begin like it.
-private func csiVolumeToDelete(_ invocation: Invocation) throws -> CSIVolumeListStub {
-  let given = try invocation.onlyArgument()
-  let volume = try invocation.client.csiVolume(prefix: given)
-  if volume.id == given { return volume }
-
-  let question = "Are you sure you want to delete volume \"\(volume.id)\"? [y/N] "
-  guard invocation.terminal.isInteractive, confirm(question, invocation.terminal) else {
-    throw CommandFailure("No volume \"\(given)\" found; to delete \"\(volume.id)\", give its whole id")
-  }
-  return volume
-}
-
 func deleteCSIVolume(_ invocation: Invocation) throws {
-  let volume = try csiVolumeToDelete(invocation)
+  let volume = try invocation.csiVolume(invocation.onlyArgument(), .changing)
   _ = try invocation.withSecrets(.delete, csiPath(volume.id) + "/delete", ["namespace": volume.namespace])
   invocation.terminal.print("Successfully deleted volume \"\(volume.id)\"!")
 }
@@ -42,7 +28,7 @@ let volumeDeregister = Command(
   path: ["volume", "deregister"], arguments: "<volume>", summary: "Forget an unused CSI volume and keep its data",
   flags: [.bool("force", "Drop the claims of allocations that have ended, without detaching the volume.")]
 ) { invocation in
-  let volume = try invocation.client.csiVolume(prefix: invocation.onlyArgument())
+  let volume = try invocation.csiVolume(invocation.onlyArgument(), .changing)
   _ = try invocation.withSecrets(
     .delete, csiPath(volume.id), ["namespace": volume.namespace, "force": "\(invocation.has("force"))"])
   invocation.terminal.print("Successfully deregistered volume \"\(volume.id)\"!")
@@ -59,20 +45,16 @@ let volumeDetach = Command(
     """
 ) { invocation in
   try invocation.expectArguments(2...2)
-  let stub: CSIVolumeListStub = try invocation.client.csiVolume(prefix: invocation.arguments[0])
+  let stub: CSIVolumeListStub = try invocation.csiVolume(invocation.arguments[0], .changing)
   let volume: CSIVolume = try invocation.client.get(csiPath(stub.id), namespace: stub.namespace)
-  let prefix: String = invocation.arguments[1]
 
-  // The nodes are asked first, because a name such as "db" may begin the id of the claiming node.
-  let node: Identifier
-  do {
-    node = try invocation.client.node(prefixOrName: prefix).id
-  } catch {
-    // The node may be known only to the claim by now.
-    let claiming = Set(volume.claims.map(\.nodeID).filter { !prefix.isEmpty && $0.description.hasPrefix(prefix) })
-    guard claiming.count == 1, let claimant = claiming.first else { throw error }
-    node = claimant
-  }
+  // The node may be known only to the claim by now, and the token may not read nodes.
+  let given: String = invocation.arguments[1]
+  let claimants = Set(volume.claims.map(\.nodeID)).filter { Naming(id: "\($0)").isIdentified(by: given) }
+  let node: Identifier =
+    try claimants.isEmpty
+    ? invocation.nodeID(given, .changing)
+    : invocation.resolve(given, .changing, kind: "node", among: Array(claimants)) { Naming(id: "\($0)") }
 
   _ = try invocation.withSecrets(
     .delete, csiPath(stub.id) + "/detach", ["namespace": stub.namespace, "node": "\(node)"])
@@ -88,7 +70,7 @@ let volumeSnapshotCreate = Command(
   ]
 ) { invocation in
   try invocation.expectArguments(2...2)
-  let volume: CSIVolumeListStub = try invocation.client.csiVolume(prefix: invocation.arguments[0])
+  let volume: CSIVolumeListStub = try invocation.csiVolume(invocation.arguments[0], .changing)
   var snapshot = CSISnapshot()
   (snapshot.sourceVolumeID, snapshot.pluginID, snapshot.name) = (volume.id, volume.pluginID, invocation.arguments[1])
   (snapshot.secrets, snapshot.parameters) = (try invocation.pairs("secret"), try invocation.pairs("parameter"))
@@ -106,7 +88,7 @@ let volumeSnapshotList = Command(
 ) { invocation in
   guard let prefix = invocation.parsed.value("plugin") else { throw UsageError("-plugin is required") }
   var query: [String: String] = try invocation.page
-  query["plugin_id"] = try invocation.client.csiPlugin(prefix: prefix)
+  query["plugin_id"] = try invocation.csiPlugin(prefix, .reading)
   let bytes: [UInt8] = try invocation.withSecrets(.get, "/v1/volumes/snapshot", query)
   guard let page = try invocation.decode(CSISnapshots.self, bytes) else { return 0 }
   invocation.terminal.print(page.snapshots.isEmpty ? "No snapshots" : snapshotTable(page.snapshots))
@@ -159,29 +141,5 @@ extension Invocation {
     let namespace: String? = query.removeValue(forKey: "namespace")
     let headers: HTTPHeaders = secrets.isEmpty ? [:] : ["X-Nomad-CSI-Secrets": secrets.joined(separator: ",")]
     return try client.send(method, path, query, namespace: namespace, headers: headers)
-  }
-}
-
-extension APIClient {
-  /// The CSI volume of exactly that id, or the only one that begins with it.
-  func csiVolume(prefix: String) throws -> CSIVolumeListStub {
-    guard !prefix.isEmpty else { throw CommandFailure("The volume's id is empty") }
-    let found: [CSIVolumeListStub] = try get("/v1/volumes", ["type": "csi", "prefix": prefix])
-    let exact: [CSIVolumeListStub] = found.filter { $0.id == prefix }
-    let candidates: [CSIVolumeListStub] = exact.isEmpty ? found : exact
-    guard let first = candidates.first else { throw CommandFailure("No volumes with prefix or ID \"\(prefix)\" found") }
-    guard candidates.count == 1 else {
-      throw CommandFailure("Prefix matched multiple volumes\n\n" + csiVolumeTable(candidates))
-    }
-    return first
-  }
-
-  /// The same for the id of a plugin.
-  func csiPlugin(prefix: String) throws -> String {
-    let found: [CSIPlugin] = try get("/v1/plugins", ["type": "csi", "prefix": prefix])
-    if found.contains(where: { $0.id == prefix }) { return prefix }
-    guard let first = found.first else { throw CommandFailure("No plugins with prefix or ID \"\(prefix)\" found") }
-    guard found.count == 1 else { throw CommandFailure("Prefix matched multiple plugins\n\n" + csiPluginTable(found)) }
-    return first.id
   }
 }

@@ -11,7 +11,7 @@ extension Invocation {
       throw CommandFailure("\(name): host_path and capacity are for `volume register`; a plugin chooses them")
     }
     if let prefix = parsed.value("id") {
-      let old = try hostVolume(prefix: prefix, namespace: volume.namespace.isEmpty ? nil : volume.namespace)
+      let old = try hostVolume(prefix, .changing, namespace: volume.namespace.isEmpty ? nil : volume.namespace)
       (volume.id, volume.namespace) = (old.id, old.namespace)
     }
     var request: HostVolumeMessage = HostVolumeMessage()
@@ -32,7 +32,7 @@ extension Invocation {
 
   /// `volume delete`.
   func deleteHostVolume(_ nameOrID: String) throws {
-    let volume: DynamicHostVolume = try hostVolume(exactly: nameOrID)
+    let volume: DynamicHostVolume = try hostVolume(nameOrID, .changing)
     let _: JSONValue = try client.delete(
       "/v1/volume/host/\(volume.id)", has("force") ? ["force": "true"] : [:], namespace: volume.namespace)
     terminal.print("Successfully deleted volume \"\(volume.id)\"!")
@@ -41,7 +41,7 @@ extension Invocation {
   /// The list of `volume status`, as the API has it.
   func hostVolumeList() throws -> [UInt8] {
     var query: [String: String] = ["type": "host"]
-    query["node_id"] = try parsed.value("node").map { try client.node(prefixOrName: $0).id.description }
+    query["node_id"] = try parsed.value("node").map { try node($0, .reading).id.description }
     query["node_pool"] = parsed.value("node-pool")
     return try client.raw("/v1/volumes", query)
   }
@@ -60,7 +60,7 @@ extension Invocation {
 
   /// `volume status` with an argument.
   func printHostVolume(_ prefix: String) throws {
-    let found: DynamicHostVolume = try hostVolume(prefix: prefix)
+    let found: DynamicHostVolume = try hostVolume(prefix, .reading)
     let bytes: [UInt8] = try client.raw("/v1/volume/host/\(found.id)", namespace: found.namespace)
     if try printedRaw(bytes) { return }
     let volume: DynamicHostVolume = try JSON.decode(DynamicHostVolume.self, from: bytes)
@@ -82,56 +82,8 @@ extension Invocation {
     terminal.print(volume.allocations.isEmpty ? "No allocations placed" : allocationTable(volume.allocations, self))
   }
 
-  /// The volumes whose id or name begins with a text.
-  func hostVolumes(matching prefix: String, namespace: String? = nil) throws -> [DynamicHostVolume] {
-    try client.get("/v1/volumes", ["type": "host", "prefix": prefix], namespace: namespace)
-  }
-
-  /// What `-node` names. A whole id needs no right to read nodes.
-  func volumeNode() throws -> Identifier? {
-    try parsed.value("node").map { try Identifier($0) ?? client.node(prefixOrName: $0).id }
-  }
-
-  /// Returns the one volume whose name or id begins with a text.
-  func hostVolume(prefix: String, namespace: String? = nil, on node: Identifier? = nil) throws -> DynamicHostVolume {
-    let candidates = try hostVolumes(matching: prefix, namespace: namespace).filter { node == nil || $0.nodeID == node }
-    return try onlyHostVolume(among: candidates, prefix: prefix)
-  }
-
-  /// Returns the volume whose data a command may give up. That takes at least its short id, or its whole name.
-  ///
-  /// A shorter prefix could mean another volume: once `db` is gone, it also begins the name `db-staging` and the id `db41e07a`.
-  func hostVolume(exactly nameOrID: String) throws -> DynamicHostVolume {
-    let candidates = try hostVolumes(matching: nameOrID)
-
-    // An id wins, because a copy may be named for the id of its original.
-    let byID = candidates.filter { nameOrID.hasPrefix($0.id.short) && $0.id.description.hasPrefix(nameOrID) }
-    if !byID.isEmpty { return try onlyHostVolume(among: byID, prefix: nameOrID) }
-
-    let volume = try onlyHostVolume(among: candidates, prefix: nameOrID)
-    guard volume.name == nameOrID else {
-      throw CommandFailure(
-        "No host volume is named \"\(nameOrID)\". If you mean \"\(volume.name)\", "
-          + "give its whole name or its ID \(volume.id.short)")
-    }
-    return volume
-  }
-
-  /// A volume with exactly that name wins over the other candidates.
-  private func onlyHostVolume(among candidates: [DynamicHostVolume], prefix: String) throws -> DynamicHostVolume {
-    let named = candidates.filter { $0.name == prefix }
-    let found = named.isEmpty ? candidates : named
-    guard let first = found.first, !prefix.isEmpty else {
-      throw CommandFailure("No host volume with the ID or prefix \"\(prefix)\" found")
-    }
-
-    guard found.count == 1 else {
-      let rows: [[String]] = found.map { [$0.id.description, $0.name, $0.namespace, $0.nodeID.short] }
-      throw CommandFailure(
-        "Prefix matched multiple volumes\n\n" + Table.columns(["ID", "Name", "Namespace", "Node ID"], rows))
-    }
-    return first
-  }
+  /// What `-node` names for a command that changes or copies a volume.
+  func volumeNode() throws -> Identifier? { try parsed.value("node").map { try nodeID($0, .changing) } }
 
   private func details(of volume: DynamicHostVolume, copies: [DataCopy] = []) -> Printed {
     var rows: [(key: String, value: String)] = [

@@ -35,7 +35,8 @@ struct VolumeArchiveSession: Sendable {
       name = invocation.arguments[0]
       path = "/v1/client/static-volume/\(name.pathEncoded)/\(verb)"
     } else {
-      let volume: DynamicHostVolume = try invocation.hostVolume(prefix: invocation.arguments[0], on: node)
+      // An export may freeze tasks, and a backup of another volume is a loss.
+      let volume: DynamicHostVolume = try invocation.hostVolume(invocation.arguments[0], .changing, on: node)
       name = volume.name
       path = "/v1/client/volume/\(volume.id)/\(verb)"
       namespace = volume.namespace

@@ -32,15 +32,12 @@ let volumeClaimDelete: Command = Command(
 ) { invocation in
   let prefix: String = try invocation.onlyArgument()
   let found: [HostVolumeClaim] = try invocation.client.get("/v1/volumes/claims", ["prefix": prefix])
-  guard let claim = found.first, found.count == 1, !prefix.isEmpty else {
-    throw CommandFailure(
-      "\(found.count) claims have the ID or prefix \"\(prefix)\": `serai volume claim list\(invocation.scopeFlags)` shows them"
-    )
+  let claim = try invocation.resolve(prefix, .changing, kind: "claim", among: found) {
+    Naming(id: "\($0.id)", detail: $0.jobID)
   }
   let question: String = "Job \"\(claim.jobID)\" may then be placed on another volume, without its data. Go on? [y/N] "
   guard invocation.has("y") || confirm(question, invocation.terminal) else {
-    invocation.terminal.print("The claim was not deleted")
-    return 0
+    throw CommandFailure("The claim was not deleted: confirm, or give -y")
   }
   let _: JSONValue = try invocation.client.delete("/v1/volumes/claim/\(claim.id)", namespace: claim.namespace)
   invocation.terminal.print("Task group host volume claim \(claim.id) successfully deleted")

@@ -19,7 +19,7 @@ enum VolumeType: String, CaseIterable {
   }
 }
 
-private let hostVolumeIDFlag: Flag = .value("id", "id", "Update the host volume with this ID or prefix.")
+private let hostVolumeIDFlag: Flag = .value("id", "id", "Update the host volume with this ID or name.")
 
 let volumeStatus = Command(
   path: ["volume", "status"], arguments: "[volume]", summary: "List volumes, or show one",
@@ -63,7 +63,7 @@ private func listVolumes(of type: VolumeType?, _ invocation: Invocation) throws 
 
 /// An exact CSI id wins over a host volume, and that over a CSI prefix. The token may be for one type only.
 private func typeOfVolume(_ prefix: String, _ invocation: Invocation) -> VolumeType {
-  if (try? invocation.client.csiVolume(prefix: prefix))?.id == prefix { return .csi }
+  if (try? invocation.csiVolume(prefix, .reading))?.id == prefix { return .csi }
   return (try? invocation.hostVolumes(matching: prefix))?.isEmpty == false ? .host : .csi
 }
 

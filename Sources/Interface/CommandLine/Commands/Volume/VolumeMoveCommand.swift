@@ -18,7 +18,7 @@ let volumeMove = Command(
     .bool("detach", "Return when the move has begun."),
   ]
 ) { invocation in
-  let volume: DynamicHostVolume = try invocation.hostVolume(prefix: try invocation.onlyArgument())
+  let volume: DynamicHostVolume = try invocation.hostVolume(try invocation.onlyArgument(), .changing)
   let path: String = "/v1/volume/host/\(volume.id)/move"
 
   if invocation.has("cancel") {

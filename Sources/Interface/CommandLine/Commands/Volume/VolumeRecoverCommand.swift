@@ -23,7 +23,7 @@ let volumeRecover: Command = .init(
   }
 
   // The servers cannot list a volume that they have forgotten.
-  let known = Identifier(argument) == nil ? try invocation.hostVolume(exactly: argument) : nil
+  let known = Identifier(argument) == nil ? try invocation.hostVolume(argument, .changing) : nil
   let id = known?.id.description ?? argument
 
   var query = startsEmpty ? ["empty": "true"] : [:]

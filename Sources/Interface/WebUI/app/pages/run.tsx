@@ -38,6 +38,8 @@ interface Draft {
   missing?: string;
   /** What `origin` was when it was loaded. */
   original?: { index: number; content: string; variables: Record<string, string> };
+  /** The source of `origin` cannot be parsed here, so the draft is the job's JSON. */
+  readsFiles?: boolean;
   failure?: string;
   errors?: LineError[];
   planned?: { job: Job; submission: Submission; plan: Plan; region: string };
@@ -90,13 +92,21 @@ onNavigation(() => {
   }
 });
 
+/** Whether a source needs files of the machine that it was run from. Any other failure to parse it shows at Plan. */
+function readsFiles(submission: Submission, space: string): Promise<boolean> {
+  return parse(submission, space).then(() => false, (error) => messageOf(error).includes("files cannot be read here"));
+}
+
 async function load(draft: Draft, name: JobName): Promise<void> {
   const job = await call<Job>("GET", jobRoute(name));
-  try {
-    const submission = await call<Submission>("GET", jobRoute(name, "/submission", { version: job.Version }));
-    [draft.source, draft.variableFile, draft.variables] = [submission.Source, submission.Variables, submission.VariableFlags ?? {}];
-  } catch (error) {
+  const submission = await call<Submission>("GET", jobRoute(name, "/submission", { version: job.Version })).catch((error) => {
     if (!(error instanceof APIError) || error.status !== 404) throw error;
+    return undefined;
+  });
+  draft.readsFiles = submission && await readsFiles(submission, name.Namespace);
+  if (submission && !draft.readsFiles) {
+    [draft.source, draft.variableFile, draft.variables] = [submission.Source, submission.Variables, submission.VariableFlags ?? {}];
+  } else {
     draft.source = JSON.stringify({ ...job, Stop: false }, null, 2);
   }
   draft.original = { index: job.JobModifyIndex, content: contentOf(draft), variables: { ...draft.variables } };
@@ -260,6 +270,7 @@ export function runPage(): JSX.Element {
   return (
     <Page title={title} trail={[["Jobs", "/ui/jobs"]]} actions={actions}>
       <div>{outdated(draft)}</div>
+      <div>{draft.readsFiles && <Notice tone="warning">The job's source reads files that are not here, so this is the job as JSON. Make your change in the source too, or its next run undoes it.</Notice>}</div>
       <div>{draft.failure && <Notice tone="bad"><pre class="plain">{draft.failure}</pre></Notice>}</div>
       <div class="split">
         <Editor key={parameter("edit")} label="Job source" text={draft.source} errors={draft.errors} change={edit} />

@@ -42,6 +42,22 @@ import Testing
     Change("a periodic job may be switched off", batch(periodic), batch(switchedOff), nil),
   ]
 
+  @Test(arguments: [periodic, "parameterized {}"]) func aPlanCountsOneLaunchOfAChangedJob(_ kind: String) async throws {
+    let server = try await TestServer()
+    func placements(_ settings: String) async throws -> Int? {
+      var plan = JobPlanRequest()
+      plan.job = try Self.batch(settings).parsed()
+      let response = try await server.server.dryRuns.plan(plan, namespace: "default")
+      return response.annotations?.desiredTGUpdates.values.map { Int($0.place) }.reduce(0, +)
+    }
+
+    #expect(try await placements(kind) == 1)
+    try await server.register(Self.batch(kind))
+    #expect(try await placements(kind) == 0)
+    #expect(try await placements(kind + "\npriority = 60") == 1)
+    try await server.remove()
+  }
+
   @Test(arguments: changes) func aNewVersionIsOfTheSameKind(_ row: Change) async throws {
     let server = try await TestServer()
     try await server.register(row.old)
