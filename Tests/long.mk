@@ -168,13 +168,17 @@ $(call debug_build,,--build-tests)
 SERAI_ORACLE_ALL_CASES=1 $(RUN_TESTS) '^OracleTests[.]'
 endef
 
-long.nomad.about = cni-nomad and jobs-nomad. Nomad is the one in PATH, NOMAD=/path or conda-forge's
+long.nomad.about = cni-nomad, jobs-nomad and nulls-nomad. Nomad is the one in PATH, NOMAD=/path or conda-forge's
 long.nomad.needs = $(long.cni-nomad.needs) $(long.jobs-nomad.needs)
-long.nomad.run = $(long.cni-nomad.run)$(NEWLINE)$(long.jobs-nomad.run)
+long.nomad.run = $(long.cni-nomad.run)$(NEWLINE)$(long.jobs-nomad.run)$(NEWLINE)$(long.nulls-nomad.run)
 
 long.jobs-nomad.about = the same jobs, API requests and commands on Serai and on Nomad
 long.jobs-nomad.needs = packages-integration build-agent $(BENCH_NOMAD)
 long.jobs-nomad.run = Tests/Conformance/Nomad/compare.py $(abspath $(DEBUG_FOLDER))/serai --nomad $(abspath $(BENCH_NOMAD))
+
+long.nulls-nomad.about = no answer has a null where Nomad's has an object or a list
+long.nulls-nomad.needs = $(long.jobs-nomad.needs)
+long.nulls-nomad.run = Tests/Conformance/Nomad/nulls.py $(abspath $(DEBUG_FOLDER))/serai --nomad $(abspath $(BENCH_NOMAD))
 
 long.cni-nomad.about = a bridge job on Nomad with only our CNI plugins
 long.cni-nomad.needs = packages-node $(BENCH_NOMAD)

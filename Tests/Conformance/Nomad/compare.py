@@ -13,7 +13,7 @@ import subprocess
 import sys
 import tempfile
 import urllib.request
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
@@ -53,16 +53,21 @@ def run(*command: str | Path, **variables: str) -> subprocess.CompletedProcess[s
     )
 
 
+def has_ready_node() -> bool:
+    """Whether the agent takes work."""
+    return any(node["Status"] == "ready" for node in get("/v1/nodes"))
+
+
 @contextlib.contextmanager
-def development_agent(program: Path, configuration: str) -> Iterator[None]:
-    """A fresh `agent -dev` whose node is ready."""
+def development_agent(program: Path, configuration: str, is_ready: Callable[[], bool] = has_ready_node) -> Iterator[None]:
+    """A fresh `agent -dev` that is ready."""
     with tempfile.TemporaryDirectory() as folder, tempfile.TemporaryFile("w+") as log:
         file = Path(folder, "agent.hcl")
         file.write_text(configuration)
         command = [program, "agent", "-dev", "-config", file]
         with subprocess.Popen(command, env=ENVIRONMENT, stdout=log, stderr=log) as agent:
             try:
-                if not wait_until(lambda: any(node["Status"] == "ready" for node in get("/v1/nodes")), 60):
+                if not wait_until(is_ready, 60):
                     log.seek(0)
                     sys.exit(f"{program} did not become ready:\n{log.read()}")
                 yield

@@ -36,7 +36,7 @@ public struct TaskResourceUsage: Record {
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "ResourceUsage", &_resourceUsage)
     v.field(2, "Timestamp", &timestamp)
-    v.field(3, "Pids", &pids)
+    v.field(3, "Pids", &pids, .emptyCollection)
   }
 }
 
@@ -56,7 +56,7 @@ public struct ResourceUsage: Record {
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "MemoryStats", &_memoryStats)
     v.field(2, "CpuStats", &_cpuStats)
-    v.field(3, "DeviceStats", &deviceStats)
+    v.field(3, "DeviceStats", &deviceStats, .emptyCollection)
   }
 }
 

@@ -38,8 +38,8 @@ public struct SearchResponse: Record {
 
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
-    v.field(1, "Matches", &matches)
-    v.field(2, "Truncations", &truncations)
+    v.field(1, "Matches", &matches, .emptyCollection)
+    v.field(2, "Truncations", &truncations, .emptyCollection)
     v.field(3, "Index", &index)
     v.field(4, "LastContact", &lastContact)
     v.field(5, "KnownLeader", &knownLeader)
@@ -84,8 +84,8 @@ public struct FuzzySearchResponse: Record {
 
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
-    v.field(1, "Matches", &matches)
-    v.field(2, "Truncations", &truncations)
+    v.field(1, "Matches", &matches, .emptyCollection)
+    v.field(2, "Truncations", &truncations, .emptyCollection)
     v.field(3, "Index", &index)
     v.field(4, "LastContact", &lastContact)
     v.field(5, "KnownLeader", &knownLeader)

@@ -41,7 +41,7 @@ public struct ServiceRegistration: Record {
     v.field(5, "Datacenter", &datacenter)
     v.field(6, "JobID", &jobID)
     v.field(7, "AllocID", &allocID)
-    v.field(8, "Tags", &tags)
+    v.field(8, "Tags", &tags, .emptyCollection)
     v.field(9, "Address", &address)
     v.field(10, "Port", &port)
     v.field(11, "CreateIndex", &createIndex)
@@ -157,7 +157,7 @@ public struct ServiceRegistrationStub: Record {
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "ServiceName", &serviceName)
-    v.field(2, "Tags", &tags)
+    v.field(2, "Tags", &tags, .emptyCollection)
   }
 }
 

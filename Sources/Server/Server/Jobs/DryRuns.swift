@@ -188,8 +188,9 @@ private func planResponse(
     let isChanged: Bool = JobDiff.betweenVersions(previous, job).type != .none
     var annotations = PlanAnnotations()
     for group in job.taskGroups {
+      let instances = UInt64(clamping: max(group.count ?? 1, 1))
       var updates = DesiredUpdates()
-      if isChanged { updates.place = .init(clamping: max(group.count ?? 1, 1)) }
+      if isChanged { updates.place = instances } else { updates.ignore = instances }
       annotations.desiredTGUpdates[group.name] = updates
     }
     response.annotations = annotations
