@@ -178,7 +178,9 @@ def main() -> int:
     ours = answers_of(arguments.serai, f'client {{\n cpu_total_compute = 100000\n cgroup_parent = "{arguments.cgroup_parent}"\n}}\n')
     theirs = answers_of(arguments.nomad, NOMAD_CONFIGURATION)
 
-    faults = [f"{request}: {path or 'the answer'} is null" for request in theirs for path in sorted(nulls(ours.get(request), theirs[request]))]
+    faults = [
+        f"{request}: {path or 'the answer'} is null" for request in theirs for path in sorted(nulls(ours.get(request), theirs[request]))
+    ]
     print("\n".join(faults) or f"no null in {len(theirs)} answers")
     return 1 if faults else 0
 

@@ -9,7 +9,8 @@ import Testing
       let agent = try Agent(scratch, .server)
       try await agent.start()
       try await agent.submit("example", shellJob("example", script: "true"))
-      try await agent.submit("quoted", shellJob("r&d;x", script: "true"))
+      try await agent.submit(
+        "quoted", shellJob("quoted", script: "true").replacing("job \"quoted", with: "job \"r&d;x"))
       let script = try scratch.write(
         "complete.bash",
         """
