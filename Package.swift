@@ -188,7 +188,7 @@ let modules: [Target] = [
 
   module(
     "Node/Sandbox/Isolation",
-    ["CCallBroker", "CCap", "CHostFiles", "CSeccomp", "CSocketRights", "Codec", "FileTrees", "Linux"]),
+    ["CCallBroker", "CCap", "CHostFiles", "CLinux", "CSeccomp", "CSocketRights", "Codec", "FileTrees", "Linux"]),
   module("Node/Sandbox/Supervisor", ["Async", "Isolation", "Linux"]),
   module("Node/Sandbox/FileTrees", ["CFileTrees", "CHostFiles", "Linux"]),
 
@@ -257,9 +257,9 @@ let modules: [Target] = [
   module(
     "Node/Network/Networking",
     [
-      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "HTTP", "Lifecycle", "Linux",
-      "Log", "Model", "Net", "Netlink", "ProxyConfig", "Secrets", "ServerConnection", "Services", "TLS", "Telemetry",
-      "Transport", "Workload",
+      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "HTTP", "Isolation", "Lifecycle",
+      "Linux", "Log", "Model", "Net", "Netlink", "ProxyConfig", "Secrets", "ServerConnection", "Services", "TLS",
+      "Telemetry", "Transport", "Workload",
     ]),
 
   module(
@@ -517,7 +517,7 @@ let testTargets: [Target] = [
   tests(
     "Node/Host/FingerprintTests",
     ["ClientConfig", "Codec", "Fingerprint", "Linux", "Model", "Net", "TestKit", "Workload"]),
-  tests("Node/Host/ServerConnectionTests", ["Codec", "Model", "ServerConnection"]),
+  tests("Node/Host/ServerConnectionTests", ["Codec", "Log", "Model", "ServerConnection", "Storage", "TestKit"]),
   tests("Node/Host/DoctorTests", ["ClientConfig", "Doctor", "Linux", "TestKit"]),
 
   tests("Integrations/LoginTests", ["BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Login", "Model", "TestKit"]),

@@ -127,7 +127,7 @@ static int detach_if_named(int cgroup, uint32_t hook, const char *name, uint32_t
   return result;
 }
 
-static int replace(int cgroup, uint32_t hook, const char *name, const void *instructions, uint32_t count) {
+int serai_replace_address_program(int cgroup, uint32_t hook, const char *name, const void *instructions, uint32_t count) {
   uint32_t earlier[MOST_PROGRAMS];
   REQUEST(request);
   request.query.target_fd = (uint32_t)cgroup;
@@ -145,8 +145,8 @@ static int replace(int cgroup, uint32_t hook, const char *name, const void *inst
 }
 
 int serai_replace_bind_program(int cgroup, const char *name, const void *instructions, uint32_t count) {
-  int result = replace(cgroup, BPF_CGROUP_INET4_BIND, name, instructions, count);
-  return result < 0 ? result : replace(cgroup, BPF_CGROUP_INET6_BIND, name, instructions, count);
+  int result = serai_replace_address_program(cgroup, BPF_CGROUP_INET4_BIND, name, instructions, count);
+  return result < 0 ? result : serai_replace_address_program(cgroup, BPF_CGROUP_INET6_BIND, name, instructions, count);
 }
 
 uint64_t serai_network_cookie(void) {

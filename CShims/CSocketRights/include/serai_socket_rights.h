@@ -15,6 +15,10 @@ int serai_port_map_set(int map, uint32_t port, uint32_t value);
 int serai_attach_bind_program(int cgroup, const void *instructions, uint32_t count);
 /// The same, in the place of the group's programs of that name, which has at most 15 characters.
 int serai_replace_bind_program(int cgroup, const char *name, const void *instructions, uint32_t count);
+/// The same for any one hook of socket addresses.
+int serai_replace_address_program(int cgroup, uint32_t hook, const char *name, const void *instructions, uint32_t count);
+/// Makes connect(2) to the metadata services of clouds fail with EPERM, for the sockets that are made in a cgroup v2 group.
+int serai_close_metadata(int cgroup);
 /// The number by which BPF programs know the caller's network namespace; 0 before Linux 5.14.
 uint64_t serai_network_cookie(void);
 

@@ -46,7 +46,10 @@ package actor DriverManager {
         stateDirectory: configuration.stateDirectory,
         otherDirectories: Self.hiddenDirectories(configuration),
         copiesLargeDirectories: configuration.copiesLargeChroot),
-      prepare: { await Self.closeAgentPorts(configuration, log: log) })
+      prepare: {
+        await Self.closeAgentPorts(configuration, log: log)
+        await Self.hideUserData(configuration, log: log)
+      })
     plugins = Self.makePluginManager(configuration, link: link, devices: devices, log: log)
     tasks = SupervisorTasks(link: link, log: self.log) { [plugins] in await plugins.endOrphan($0) }
   }
@@ -189,6 +192,16 @@ package actor DriverManager {
       try await BlockingPool.shared.run { try AgentPorts.close(ports, below: configuration.supervisorCgroup) }
     } catch {
       log.warn("a task on the host's network could take this agent's ports while it restarts", ["error": "\(error)"])
+    }
+  }
+
+  private static func hideUserData(_ configuration: ClientConfiguration, log: Logger) async {
+    guard await BlockingPool.shared.run({ CloudMetadata.isSecret }) else { return }
+    do {
+      try await BlockingPool.shared.run { try CloudMetadata.close(below: configuration.supervisorCgroup) }
+      log.info("tasks cannot reach the cloud's metadata service, because the user data has a join token")
+    } catch {
+      log.warn("SECURITY: tasks can read the join token in this machine's user data", ["error": "\(error)"])
     }
   }
 

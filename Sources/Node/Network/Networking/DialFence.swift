@@ -1,5 +1,6 @@
 internal import CNI
 internal import ClientConfig
+internal import Isolation
 internal import Model
 internal import Net
 internal import Services
@@ -18,11 +19,14 @@ struct DialFence: Sendable {
     let node: NetworkConfiguration = networks.configuration
     let isFenced: Bool =
       node.isolatesNamespaces || !node.blockedNetworks.isEmpty || !plan.namespace.allowsHostNetwork || gate != nil
-    return isFenced ? DialGuard { refusal(of: $0, at: $1) } : nil
+    return isFenced || CloudMetadata.isSecret ? DialGuard { refusal(of: $0, at: $1) } : nil
   }
 
   private func refusal(of place: HostPort, at address: IPAddress?) -> String? {
     if let address {
+      if CloudMetadata.isSecret, CloudMetadata.addresses.contains(where: { IPAddress($0) == address }) {
+        return "the cloud's metadata service has this machine's join token"
+      }
       if isOwn(address, place.port) { return nil }
       if let reason = refusalByNode(of: address) { return reason }
     }

@@ -24,6 +24,15 @@ public enum AgentPorts {
   /// Closes these ports of the caller's network, and opens those of an earlier call again. Blocks.
   /// - Parameter cgroup: the supervisor's group, which must exist.
   public static func close(_ ports: [UInt16], below cgroup: String) throws(SystemError) {
+    let group = try openGroup(cgroup)
+    let code = program(ports: ports, network: serai_network_cookie())
+    let result = serai_replace_bind_program(group.number, programName, code.flatMap(\.bytes), UInt32(code.count))
+    _ = consume group
+    _ = try SocketRights.check(result, "attach a BPF program")
+  }
+
+  /// Opens the supervisor's group in the cgroup v2 hierarchy, for a program that must hold for all tasks and not for the agent.
+  static func openGroup(_ cgroup: String) throws(SystemError) -> FileDescriptor {
     guard let hierarchy = try TrackingHierarchy.all().first(where: \.isUnified) else {
       throw SystemError(
         "find", "a cgroup v2 hierarchy", .notSupported, advice: "boot with the unified or hybrid layout")
@@ -33,11 +42,7 @@ public enum AgentPorts {
         "close ports in", cgroup, .invalidArgument, advice: "the agent runs there: change cgroup_parent")
     }
 
-    let group = try FileDescriptor.open("\(hierarchy.mount)/\(cgroup)", [.readOnly, .directory])
-    let code = program(ports: ports, network: serai_network_cookie())
-    let result = serai_replace_bind_program(group.number, programName, code.flatMap(\.bytes), UInt32(code.count))
-    _ = consume group
-    _ = try SocketRights.check(result, "attach a BPF program")
+    return try FileDescriptor.open("\(hierarchy.mount)/\(cgroup)", [.readOnly, .directory])
   }
 
   /// The program answers 0 to refuse a bind, and 1 to leave it to the kernel's checks.
