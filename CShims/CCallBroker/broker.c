@@ -56,7 +56,13 @@ static void add_nodes(struct filter *filter, int call, int mode, const struct se
   APPEND(filter, RETURN(SECCOMP_RET_ALLOW));
 }
 
-int serai_broker_filter(bool raw_sockets, const struct serai_device *devices, int count) {
+// `mode` is the index of that argument.
+static void add_group_bit(struct filter *filter, int call, int mode) {
+  APPEND(filter, IF_EQUAL(call, 0, 5), LOAD(args[mode]), AND(S_ISGID), IF_EQUAL(0, 0, 1), RETURN(SECCOMP_RET_ALLOW),
+         RETURN(SECCOMP_RET_USER_NOTIF));
+}
+
+int serai_broker_filter(bool raw_sockets, bool group_bit, const struct serai_device *devices, int count) {
   struct filter filter = {.length = 0};
   if (count > MOST_DEVICES) count = MOST_DEVICES;
   APPEND(&filter, LOAD(arch), IF_EQUAL(OWN_ARCHITECTURE, 1, 0), RETURN(SECCOMP_RET_ALLOW), LOAD(nr));
@@ -64,6 +70,14 @@ int serai_broker_filter(bool raw_sockets, const struct serai_device *devices, in
 #ifdef SYS_mknod
   add_nodes(&filter, SYS_mknod, 1, devices, count);
 #endif
+  if (group_bit) {
+    add_group_bit(&filter, SYS_fchmod, 1);
+    add_group_bit(&filter, SYS_fchmodat, 2);
+    add_group_bit(&filter, SYS_fchmodat2, 2);
+#ifdef SYS_chmod
+    add_group_bit(&filter, SYS_chmod, 1);
+#endif
+  }
   if (raw_sockets) {
     // The mask leaves the type without its flags.
     APPEND(&filter, IF_EQUAL(SYS_socket, 0, 8), LOAD(args[0]), IF_EQUAL(AF_PACKET, 5, 0), IF_EQUAL(AF_INET, 1, 0),
@@ -87,6 +101,21 @@ unsigned long long serai_caller_field(const struct caller *caller, const char *n
   return value;
 }
 
+static bool changes_mode(const struct seccomp_notif *request) {
+#ifdef SYS_chmod
+  if (request->data.nr == SYS_chmod) return true;
+#endif
+  return request->data.nr == SYS_fchmod || request->data.nr == SYS_fchmodat || request->data.nr == SYS_fchmodat2;
+}
+
+// Read at the start, because a worker leaves the host's /proc behind.
+static struct stat our_namespace;
+
+int serai_is_our_namespace(int namespace) {
+  struct stat theirs;
+  return fstat(namespace, &theirs) == 0 && theirs.st_ino == our_namespace.st_ino;
+}
+
 // Whether a thread is in its task's own user namespace. In one that it has made itself it holds every capability.
 static int is_in_task_namespace(int thread) {
   int own = openat(thread, "ns/user", O_RDONLY);
@@ -94,8 +123,7 @@ static int is_in_task_namespace(int thread) {
   int parent = ioctl(own, NS_GET_PARENT);
   close(own);
   if (parent < 0) return 0;
-  struct stat theirs, ours;
-  int is_ours = fstat(parent, &theirs) == 0 && stat("/proc/self/ns/user", &ours) == 0 && theirs.st_ino == ours.st_ino;
+  int is_ours = serai_is_our_namespace(parent);
   close(parent);
   return is_ours;
 }
@@ -114,7 +142,8 @@ static int identify(struct caller *caller, int listener, const struct seccomp_no
   // A text that is cut off may end within a number.
   if (length <= 0 || length == sizeof caller->status) return 0;
   caller->status[length] = 0;
-  return is_in_task_namespace(caller->thread);
+  // A mode is changed with no right that the caller lacks.
+  return changes_mode(request) || is_in_task_namespace(caller->thread);
 }
 
 // A positive result is success, and 0 leaves the call to the kernel.
@@ -148,6 +177,8 @@ static _Noreturn void work(int queue, int listener, uint64_t nodes, const struct
                            const struct seccomp_notif *request) {
   if (request->data.nr == SYS_socket) {
     give_socket(listener, request, serai_make_socket(caller, &request->data));
+  } else if (changes_mode(request)) {
+    reply(listener, request, serai_change_mode(caller, listener, request));
   } else {
     int result = nodes < MOST_NODES ? serai_make_node(caller, listener, request) : -EDQUOT;
     reply(listener, request, result);
@@ -165,7 +196,7 @@ static void answer(int queue, int listener, uint64_t nodes) {
   if (ioctl(listener, SECCOMP_IOCTL_NOTIF_RECV, &request) < 0) {
     // The caller has been interrupted.
   } else if (!identify(&caller, listener, &request)) {
-    reply(listener, &request, 0);
+    reply(listener, &request, changes_mode(&request) ? -EPERM : 0);
   } else if ((worker = (pid_t)syscall(SYS_clone, SIGCHLD, 0, 0, 0, 0)) < 0) {
     reply(listener, &request, -ENOMEM);
   } else if (worker == 0) {
@@ -205,7 +236,7 @@ static _Noreturn void serve(int control) {
   // Workers are not waited for.
   signal(SIGCHLD, SIG_IGN);
   // Without a broker, the calls that were meant for it fail.
-  if (queue < 0 || !serai_confine_broker()) _exit(1);
+  if (queue < 0 || stat("/proc/self/ns/user", &our_namespace) < 0 || !serai_confine_broker()) _exit(1);
 
   int watched = watch(queue, EPOLL_CTL_ADD, control, 0);
   while (watched > 0) {

@@ -5,6 +5,12 @@
 #include <linux/seccomp.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <sys/syscall.h>
+
+// Linux 6.6. It has one number on all processors.
+#ifndef SYS_fchmodat2
+#define SYS_fchmodat2 452
+#endif
 
 #if defined(__x86_64__)
 #define OWN_ARCHITECTURE AUDIT_ARCH_X86_64
@@ -35,6 +41,13 @@ int serai_make_node(const struct caller *caller, int listener, const struct secc
 // Carries out a call of socket(2). It changes the network and the rights of this process for good.
 // The socket, or 0 if the kernel shall answer, or -errno.
 int serai_make_socket(const struct caller *caller, const struct seccomp_data *call);
+
+// Carries out a call of chmod(2) or a variant, without the set-group-id bit unless the file is a directory. It changes the root and
+// the rights of this process for good. 1 or -errno, never 0: the kernel would set the bit.
+int serai_change_mode(const struct caller *caller, int listener, const struct seccomp_notif *request);
+
+// Whether a descriptor is that of the user namespace in which the broker has begun.
+int serai_is_our_namespace(int namespace);
 
 // Each of these returns whether it has succeeded. A process for which one has failed must do nothing for a caller.
 

@@ -17,7 +17,7 @@ static const uint64_t needed_capabilities =
   // To take its namespaces, its root and its ids.
   1u << CAP_SYS_ADMIN | 1u << CAP_SYS_CHROOT | 1u << CAP_SETUID | 1u << CAP_SETGID |
   // To carry out its calls.
-  1u << CAP_NET_RAW | 1u << CAP_MKNOD;
+  1u << CAP_NET_RAW | 1u << CAP_MKNOD | 1u << CAP_FOWNER;
 
 #define ALLOW(name) IF_EQUAL(SYS_##name, 0, 1), RETURN(SECCOMP_RET_ALLOW)
 
@@ -31,10 +31,10 @@ static struct sock_filter needed_calls[] = {
   // Its workers.
   ALLOW(setns), ALLOW(setgroups), ALLOW(setfsgid), ALLOW(setfsuid), ALLOW(umask), ALLOW(capset), ALLOW(socket),
   ALLOW(pread64), ALLOW(fchdir), ALLOW(chroot), ALLOW(prctl), ALLOW(openat2), ALLOW(faccessat2), ALLOW(dup3),
-  ALLOW(wait4), ALLOW(kill), ALLOW(mknodat),
+  ALLOW(wait4), ALLOW(kill), ALLOW(mknodat), ALLOW(fchmodat),
 #ifdef SYS_dup2
   // The C library prefers the older calls where the processor has them.
-  ALLOW(dup2), ALLOW(epoll_wait), ALLOW(stat),
+  ALLOW(dup2), ALLOW(epoll_wait),
 #endif
   RETURN(SECCOMP_RET_ERRNO | EPERM),
 };

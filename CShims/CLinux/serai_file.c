@@ -35,10 +35,14 @@ int serai_openat(int dirfd, const char *path, int flags, uint32_t mode) {
   return RETRIED(openat(dirfd, path, ALWAYS(flags), mode));
 }
 
+static uint64_t openat2_key;
+
+void serai_set_openat2_key(uint64_t key) { openat2_key = key; }
+
 int serai_openat2(int dirfd, const char *path, uint64_t flags, uint32_t mode, uint64_t resolve) {
   struct open_how how = {.flags = ALWAYS(flags), .mode = flags & O_CREAT ? mode : 0, .resolve = resolve};
   for (int attempt = 0; attempt < 128; attempt++) {
-    long r = syscall(SYS_openat2, dirfd, path, &how, sizeof how);
+    long r = syscall(SYS_openat2, dirfd, path, &how, sizeof how, openat2_key);
     if (r >= 0) return r;
     if (errno != EINTR && errno != EAGAIN) return -errno;
   }

@@ -24,6 +24,8 @@ int serai_openat(int dirfd, const char *_Nonnull path, int flags, uint32_t mode)
 /// openat2(2): no libc wrapper. `resolve`: RESOLVE_*. O_CLOEXEC is always added. Linux 5.6. Retries EINTR and EAGAIN
 /// (a rename raced with the walk), the latter at most 128 times.
 int serai_openat2(int dirfd, const char *_Nonnull path, uint64_t flags, uint32_t mode, uint64_t resolve);
+/// Gives later calls of `serai_openat2` a fifth argument, which only a seccomp filter reads. For a process with one thread.
+void serai_set_openat2_key(uint64_t key);
 /// close(2): the descriptor is gone whatever is returned.
 int serai_close(int fd);
 /// read(2), write(2), pread(2), pwrite(2): retry EINTR.

@@ -6,6 +6,7 @@ import Testing
   /// The second way sets the bit when it creates the file.
   private static let script: String = """
     cd /v; cp /bin/true changed; chmod 4755 changed; mkdir shared; chmod 2775 shared
+    cp /bin/true grouped; chmod 2755 grouped
     python3 -c 'import os; os.write(os.open("created", os.O_CREAT | os.O_WRONLY, 0o4755), b"x")'
     """
 
@@ -29,6 +30,7 @@ import Testing
         #expect(ended.task.messages.joined().contains("cannot make set-user-id files") == isExposed)
         #expect(try FileStatus.of(path + "/changed").permissions == (isExposed ? 0o755 : 0o4755))
         #expect(try FileStatus.of(path + "/shared").permissions == 0o2775)
+        #expect(try FileStatus.of(path + "/grouped").permissions == (isExposed ? 0o755 : 0o2755))
         if isExposed { #expect(try FileStatus.of(path + "/created").permissions == 0o755) }
       }
     }

@@ -20,10 +20,13 @@ extension Sandbox {
     let numbers = withheld.map(Capability.number(of:))
     capabilities?.removeAll { numbers.contains(Capability.number(of: $0)) }
     refusesSetuid = true
+    // No call of a strict task may reach the broker, and gVisor's calls cannot.
+    brokersGroupBit = !task.isStrict && root?.image?.runsc == nil
 
     return [
-      "The task cannot make set-user-id files and lacks \(withheld.joined(separator: " and ")), because the host's users "
-        + "can reach \(exposed). If it must, mount that file system nosuid or close a directory above it to them"
+      "The task cannot make set-user-id files or set-group-id files and lacks \(withheld.joined(separator: " and ")), "
+        + "because the host's users can reach \(exposed). "
+        + "If it must, mount that file system nosuid or close a directory above it to them"
     ]
   }
 

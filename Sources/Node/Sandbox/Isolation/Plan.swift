@@ -281,18 +281,13 @@ public struct Plan: Sendable, Equatable {
     var steps: [Step] = []
     // Before all of them: a host has little room for compiled filters (net.core.bpf_jit_limit), any task can use it up with
     // filters of its own, and only who is root on the host gets more. What follows are calls that the filter allows.
-    if sandbox.refusesSetuid { steps.append(.setuidLock) }
+    if sandbox.refusesSetuid { steps.append(.setuidLock(isBrokered: sandbox.brokersGroupBit)) }
     let hasOnlyLock: Bool = sandbox.seccomp == .unconfined && sandbox.projectLock != .open
     if sandbox.seccomp == .standard || sandbox.seccomp.isForContainers || hasOnlyLock {
       steps.append(.seccomp(logging: sandbox.logsRefusedCalls))
     }
-    if sandbox.userNamespace != nil {
-      let nodes: [DeviceRule] = sandbox.brokeredDevices
-      if sandbox.allowsRawSockets || !nodes.isEmpty {
-        steps.append(.broker(rawSockets: sandbox.allowsRawSockets, nodes: nodes))
-      }
-      steps.append(.enterUserNamespace(allowsOthers: sandbox.allowsUserNamespaces))
-    }
+    steps += sandbox.brokerSteps
+    if sandbox.userNamespace != nil { steps.append(.enterUserNamespace(allowsOthers: sandbox.allowsUserNamespaces)) }
     let bounding = try sandbox.capabilities.map { names throws(SandboxError) in try Capability.mask(of: names) }
     if let bounding { steps.append(.boundingSet(bounding)) }
     if sandbox.user != nil { steps.append(.identity) }

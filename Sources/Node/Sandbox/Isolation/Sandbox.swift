@@ -63,8 +63,10 @@ public struct Sandbox: Sendable, Equatable {
   public var seccomp: SeccompPolicy = .standard
   /// What is refused besides, whatever the filter.
   public var projectLock: ProjectLock = .open
-  /// Whether chmod(2) refuses the set-user-id bit, whatever the filter. See `SetuidLock`.
+  /// Whether chmod(2) refuses the set-user-id and set-group-id bits, whatever the filter. See `SetuidLock`.
   public var refusesSetuid: Bool = false
+  /// Whether directories get the set-group-id bit in spite of `refusesSetuid`. See `CallBroker`.
+  public var brokersGroupBit: Bool = false
   /// Whether programs of the processor's other ABIs (32-bit ones) may run; else such a call kills them.
   public var allowsForeignABI = false
   /// Whether the kernel's audit log names the refused calls.

@@ -190,7 +190,8 @@ public struct Child {
         send(Report(isFailure: false, step: .cgroup, errno: error.errno, object: what))
       }
     case .keptOwner(let owner): try makeNamespace(keeping: owner)
-    case .broker(let rawSockets, let nodes): try handCallsToBroker(rawSockets: rawSockets, nodes: nodes)
+    case .broker(let rawSockets, let nodes, let groupBit):
+      try handCallsToBroker(rawSockets: rawSockets, nodes: nodes, groupBit: groupBit)
     case .rootDirectory(let path):
       keepHostAccounts()
       try openRoot(path)
@@ -260,7 +261,7 @@ public struct Child {
       let keepsProgram: Bool = plan.executesInit || resources.runsFileTool
       let last: Int32 = hasCommandSocket ? InTaskInit.commandsDescriptor : keepsProgram ? 5 : 4
       try CurrentProcess.closeDescriptors(from: UInt32(last) + 1)
-    case .setuidLock: try CurrentProcess.installFilter(SetuidLock.program(), logging: false)
+    case .setuidLock(let isBrokered): try SetuidLock.install(isBrokered: isBrokered, isFileTool: resources.runsFileTool)
     case .seccomp(let logging):
       if let lock = plan.projectLock.program() { try CurrentProcess.installFilter(lock, logging: logging) }
       if isFiltered || plan.isUnconfined { return }

@@ -106,7 +106,7 @@ public enum Step: Sendable, Equatable {
   case enterUserNamespace(allowsOthers: Bool)
   /// With the host id of the task's root.
   case lowPorts(LowPorts, root: UInt32)
-  case broker(rawSockets: Bool, nodes: [DeviceRule])
+  case broker(rawSockets: Bool, nodes: [DeviceRule], groupBit: Bool)
   case loopback
   case unprivilegedPorts
   case rootDirectory(String)
@@ -149,7 +149,7 @@ public enum Step: Sendable, Equatable {
   case descriptors
   case seccomp(logging: Bool)
   /// Unlike `seccomp` it also confines gVisor, which changes the files of volumes for its container.
-  case setuidLock
+  case setuidLock(isBrokered: Bool)
   case execute(Command, useInit: Bool)
   /// Have the task's init execute it instead.
   case passToInit(Command, terminal: Bool)

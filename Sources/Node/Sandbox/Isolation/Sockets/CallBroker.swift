@@ -5,7 +5,9 @@ public import Linux
 ///
 /// A filter hands their calls for raw and packet sockets, and for nodes of the devices that they may open, to one process of the
 /// node, `serai-sockets`. If the caller holds the capability, it makes the socket in the caller's network, or the node where the
-/// caller could create a file. It runs only while such tasks do, and outlives the supervisor. Its code is `CCallBroker`.
+/// caller could create a file. It also sets the set-group-id bit on directories for tasks under the `SetuidLock`.
+///
+/// It runs only while such tasks do, and outlives the supervisor. Its code is `CCallBroker`.
 public final class CallBroker {
   private var control: OpenFile?
 
@@ -27,6 +29,14 @@ public final class CallBroker {
 }
 
 extension Sandbox {
+  /// Empty for a task that needs no broker.
+  var brokerSteps: [Step] {
+    let rawSockets: Bool = allowsRawSockets && userNamespace != nil
+    let nodes: [DeviceRule] = brokeredDevices
+    guard rawSockets || !nodes.isEmpty || brokersGroupBit else { return [] }
+    return [.broker(rawSockets: rawSockets, nodes: nodes, groupBit: brokersGroupBit)]
+  }
+
   /// The devices of which the broker makes nodes for the task.
   var brokeredDevices: [DeviceRule] {
     guard allowsNewNodes, userNamespace != nil, let rules = limits.devices else { return [] }
@@ -39,19 +49,22 @@ extension Plan {
   /// Whether device nodes open in a container's root and volumes. They do where it can make them; the cgroup says which.
   var opensNodes: Bool {
     hasImage
-      && (!hasOwnIDs || steps.contains { if case .broker(_, let nodes) = $0 { !nodes.isEmpty } else { false } })
+      && (!hasOwnIDs || steps.contains { if case .broker(_, let nodes, _) = $0 { !nodes.isEmpty } else { false } })
   }
 }
 
 extension Child {
   /// Installs the filter and hands its listener to the supervisor.
-  func handCallsToBroker(rawSockets: Bool, nodes: [DeviceRule]) throws(SystemError) {
+  func handCallsToBroker(rawSockets: Bool, nodes: [DeviceRule], groupBit: Bool) throws(SystemError) {
     let devices: [serai_device] = nodes.map {
       serai_device(is_block: $0.isBlock, has_all_minors: $0.minor == nil, major: $0.major, minor: $0.minor ?? 0)
     }
-    let number: Int32 = serai_broker_filter(rawSockets, devices, Int32(clamping: devices.count))
+    let number: Int32 = serai_broker_filter(rawSockets, groupBit, devices, Int32(clamping: devices.count))
     guard number >= 0 else {
+      // Otherwise the task could install a listener of its own, and let the calls through.
+      if groupBit { try SetuidLock.refuseGroupBit() }
       let lost: [String?] = [
+        groupBit ? "chmod refuses the set-group-id bit" : nil,
         rawSockets ? "NET_RAW has no effect: add it with cap_add" : nil,
         nodes.isEmpty ? nil : "MKNOD has no effect without userns_mode = \"host\"",
       ]

@@ -36,6 +36,7 @@ extension Sandbox: WireValue {
     // An unknown lock counts as the strictest.
     projectLock = ProjectLock(rawValue: list.value(76, projectLock.rawValue, omitting: 0)) ?? .idsAndFlags
     list.flag(170, &refusesSetuid)
+    list.flag(265, &brokersGroupBit)
     list.field(22, &isRootReadOnly)
     list.field(23, &files)
     list.field(24, &sysctls)
