@@ -158,8 +158,9 @@ extension AllocationRunner {
     }
   }
 
-  /// Nothing takes the place of a system job's allocation, and the servers may be reached through it.
-  private var mayRunElsewhere: Bool { !plan.job.runsOnEveryNode }
+  /// Nothing takes the place of a system job's allocation, and the servers may be reached through it. But on a copy
+  /// of a node, the allocation is the original's.
+  private var mayRunElsewhere: Bool { !plan.job.runsOnEveryNode || context.mayBeCopy }
 
   private func goOn(_ local: AllocationLocalState, besides found: [String: FoundTask]) {
     restoreHealth(local, .now)

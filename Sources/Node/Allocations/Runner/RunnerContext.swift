@@ -43,6 +43,8 @@ package struct RunnerContext: Sendable {
   let makeHooks: HookFactory
   /// Whether the servers have said what is to run here.
   package let initialSync: InitialSync = InitialSync()
+  /// Whether the data directory may be a copy of a node that runs elsewhere.
+  package var mayBeCopy: Bool = false
   /// Nil without log sinks.
   package let logForwarder: LogForwarder?
   /// Sends run records to the servers.

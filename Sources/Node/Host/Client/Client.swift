@@ -131,6 +131,7 @@ public actor Client {
       logForwarder: features.logForwarder,
       log: log, hooks: hooks ?? { features.hooks($0) })
     (context.nodeValues, context.drivers) = (NodeValues.all(of: node, region: configuration.region), await drivers.all)
+    context.mayBeCopy = await LastMachine.differs(from: node, in: store)
     (self.servers, self.context) = (servers, context)
     try await restore(context)
     try await features.start(allocations: Set(runners.keys), changed: changed)

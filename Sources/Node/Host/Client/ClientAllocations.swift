@@ -81,7 +81,9 @@ extension Client {
       let wanted = Set(message.allocations.map(\.id))
       for id in runners.keys where !wanted.contains(id) { await remove(id, afterRestore: rescuesDisks) }
       for id in unexplained.keys where !wanted.contains(id) { endOrphans(of: id) }
+      let isFirstList = context?.initialSync.hasEnded == false
       context?.initialSync.complete()
+      if isFirstList { Task { await LastMachine.remember(registeredNode, in: store, log: log) } }
     }
     // Those that don't begin may have tasks of which only the supervisor knows, which end now.
     for allocation in added where !allocation.mayBegin { abandon(allocation) }
