@@ -1,5 +1,6 @@
 internal import Glibc
 internal import Linux
+internal import Locks
 
 /// A process of this host, as the files of /proc that every user may read describe it.
 public struct LocalProcess: Sendable {
@@ -8,7 +9,7 @@ public struct LocalProcess: Sendable {
   /// The effective user.
   public let uid: UInt32
   /// The supplementary groups, which a login or systemd grants. The effective group is left out, because any set-group-id
-  /// file grants that, and a container can leave such a file in a volume.
+  /// file grants that.
   let groups: [UInt32]
   /// 0 if the parent is outside our pid namespace.
   let parentPID: Int32
@@ -74,8 +75,26 @@ public struct LocalProcess: Sendable {
   ///
   /// Neither sign is enough alone: a task may have no cgroup of its own, and it outlives a supervisor that is killed.
   public var belongsToTask: Bool {
-    isConfined || descends { _, arguments in arguments.first?.hasSuffix("serai-supervisor") == true }
+    if isConfined { return true }
+
+    // A shell runs one command after another. A process never gains an ancestor, so the walk above the shell need not be repeated.
+    let parent = (try? Proc.startTime(pid: parentPID)).map { Ancestor(pid: parentPID, startTime: $0) }
+    let isParentClear = parent != nil && parent == Self.lastClearParent.withLock { $0 }
+    let found = descends(upTo: isParentClear ? parentPID : 0) { _, arguments in
+      arguments.first?.hasSuffix("serai-supervisor") == true
+    }
+    if !found { Self.lastClearParent.withLock { $0 = parent } }
+    return found
   }
+
+  /// The start time tells a process from a later one with its id.
+  private struct Ancestor: Equatable {
+    let pid: Int32
+    let startTime: UInt64
+  }
+
+  /// The last parent that was found to be neither a supervisor nor below one.
+  private static let lastClearParent: Mutex<Ancestor?> = Mutex(nil)
 
   /// Whether the process is an agent or was started by an agent, which connects wherever a job tells it to. True if /proc
   /// cannot tell.
@@ -113,14 +132,15 @@ public struct LocalProcess: Sendable {
   }
 
   /// Whether this process or an ancestor matches. True if one of them ends meanwhile.
-  private func descends(from matches: (_ pid: Int32, _ arguments: [Substring]) -> Bool) -> Bool {
+  /// - Parameter end: the first ancestor that is not looked at.
+  private func descends(upTo end: Int32 = 0, from matches: (_ pid: Int32, _ arguments: [Substring]) -> Bool) -> Bool {
     var current = pid
     for _ in 0..<Self.maximumAncestors {
       guard let arguments = try? Files.readText("/proc/\(current)/cmdline") else { return true }
       if matches(current, arguments.fields(separatedBy: "\0")) { return true }
 
       guard let parent = current == pid ? parentPID : Self.parent(of: current) else { return true }
-      if parent == 0 { return false }
+      if parent == 0 || parent == end { return false }
       current = parent
     }
     return true

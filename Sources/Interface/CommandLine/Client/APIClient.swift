@@ -318,6 +318,7 @@ struct APIClient: Sendable {
     configuration.isForAgent = true
     let agent: HTTPAddress = try HTTPAddress(parsing: address)
     configuration.unixSocketPath = agent.unixSocketPath ?? operatorSocket(for: agent)
+    if let path = configuration.unixSocketPath { configuration.takeConnection = { Self.takeProbe(to: path) } }
     configuration.tls.caFile = settings.caCertificate
     configuration.tls.caPath = settings.caPath
     configuration.tls.certificateFile = settings.clientCertificate

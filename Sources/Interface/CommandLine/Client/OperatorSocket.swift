@@ -1,3 +1,4 @@
+internal import Glibc
 internal import HTTP
 internal import Linux
 internal import LocalPeers
@@ -7,6 +8,17 @@ internal import Net
 extension APIClient {
   /// Commands make a client for each request, so what was found is kept outside of it, by address.
   private static let operatorSockets: Mutex<[String: String?]> = Mutex([:])
+  /// The connection that has shown who listens. The first request uses it, which spares the agent the work for a second one.
+  private static let probe: Mutex<(path: String, socket: OpenFile, made: ContinuousClock.Instant)?> = Mutex(nil)
+
+  /// The caller owns the result. Nil if the probe is used up, or so old that the agent may have closed it.
+  static func takeProbe(to path: String) -> Int32? {
+    guard let kept = probe.withLock({ $0.take() }), kept.path == path, .now < kept.made + .seconds(1) else {
+      return nil
+    }
+    let copy = withExtendedLifetime(kept.socket) { fcntl($0.descriptor.number, F_DUPFD_CLOEXEC, 0) }
+    return copy < 0 ? nil : copy
+  }
 
   /// The Unix socket that stands for the agent's address, if the agent runs on this host. There the kernel tells the agent who
   /// asks. A command with a token needs it only at the default address, whose TCP port may speak TLS.
@@ -38,9 +50,15 @@ extension APIClient {
   /// Any process can listen on an abstract name, also on the name of an agent that runs elsewhere.
   private static func hasTrustedSocket(_ agent: HTTPAddress) -> Bool {
     // Usually ECONNREFUSED: the agent is on another host.
-    guard let socket = try? SocketAddress(path: agent.operatorSocketName, isAbstract: true).startDial(),
-      let listener = LocalProcess(peerOf: socket.number), !listener.isConfined
+    guard let socket = try? OpenFile(SocketAddress(path: agent.operatorSocketName, isAbstract: true).startDial()),
+      let listener = LocalProcess(peerOf: socket.descriptor.number), isTrusted(listener, for: agent)
     else { return false }
+    probe.withLock { $0 = ("@" + agent.operatorSocketName, socket, .now) }
+    return true
+  }
+
+  private static func isTrusted(_ listener: LocalProcess, for agent: HTTPAddress) -> Bool {
+    if listener.isConfined { return false }
     if listener.isRootOrOurUser { return true }
 
     // An agent that runs as a user of its own: that user would get the request over TCP too.

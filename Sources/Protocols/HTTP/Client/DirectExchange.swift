@@ -53,6 +53,7 @@ struct DirectExchange: ~Copyable {
   {
     let timeout: Duration = min(configuration.connectTimeout, request.timeout ?? configuration.connectTimeout)
     do throws(SystemError) {
+      if let number = configuration.takeConnection?() { return FileDescriptor(adopting: number) }
       if let path = configuration.unixSocketPath { return try SocketAddress(unixSocket: path).dial(timeout: timeout) }
       guard let address = address(of: request.url) else { throw SystemError("connect", "", .invalidArgument) }
       let socket: FileDescriptor = try address.dial(timeout: timeout)

@@ -25,6 +25,8 @@ public struct HTTPClientConfiguration: Sendable {
   public var tls = TLS()
   /// Connect to this Unix socket whatever the URL's host says.
   public var unixSocketPath: String?
+  /// May give an unused, non-blocking connection to `unixSocketPath`, which a request then owns and uses instead of a new one.
+  public var takeConnection: (@Sendable () -> Int32?)?
   /// From the start of a connection attempt to its end, name lookup and TLS included.
   public var connectTimeout: Duration = .seconds(10)
   /// An exchange in which no byte of the body moves for so long fails; nil for no limit. Counted in whole seconds.
