@@ -346,11 +346,14 @@ final class Agent: Sendable {
     membership?.addTags(certificates.published.tags.merging(server?.configuration.gate?.tags ?? [:]) { $1 })
   }
 
-  /// Keeps the gossip tags and the HTTPS certificate in step with the cluster's CA, until the task is cancelled.
+  /// Keeps the gossip key, the gossip tags and the HTTPS certificate in step with the cluster's CA, until the task is cancelled.
   private func followCA(of gate: ServerGate, from first: ClusterCA?) async {
     var signer = first
     while !Task.isCancelled {
       let mark = gate.changes.mark
+      do { try parts.withLock({ $0.membership })?.takeKey(from: gate) } catch {
+        logger.error("failed to make a gossip key from the cluster's CA", ["error": "\(error)"])
+      }
       publishTags()
       if settings.configuration.tls.usesClusterCA, gate.ca != signer {
         signer = gate.ca

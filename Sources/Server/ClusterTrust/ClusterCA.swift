@@ -63,6 +63,9 @@ public struct ClusterCA: Sendable, Equatable {
       try KeyAlgorithm.ecdsa.generate(), as: subject, isAuthority: false, issuer: try signer())
   }
 
+  /// The first gossip key of a cluster that was open. Every server derives the same, so nobody has to send it.
+  public func gossipKey() throws -> [UInt8] { try Digest.hmac(Array("gossip key".utf8), key: key, .sha256) }
+
   /// The code that proves that a holder of this CA has written `message`.
   func authenticationCode(of message: [UInt8]) throws -> [UInt8] {
     try Digest.hmac(Array("join token".utf8) + message, key: key, .sha256)

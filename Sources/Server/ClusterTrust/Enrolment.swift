@@ -4,6 +4,8 @@ public import Codec
 public enum Enrolment {
   /// `Request` → `Answer`, over TLS, at the server that made the token.
   public static let method: String = "Server.Enrol"
+  /// The refusal of a check.
+  public static let revocation: String = "the token was revoked"
 
   /// What the new server shows.
   public struct Request: Record {
@@ -11,6 +13,8 @@ public enum Enrolment {
     public var token: String = ""
     /// Random and secret. Only a request with the same value can use the token again.
     public var attempt: Identifier = .none
+    /// Only asks whether a token of any role was revoked. The answer is empty.
+    public var isCheck: Bool = false
 
     /// Every field empty.
     public init() {}
@@ -19,6 +23,7 @@ public enum Enrolment {
     public mutating func visit<V: FieldVisitor>(_ v: inout V) {
       v.field(1, "Token", &token)
       v.field(2, "Attempt", &attempt)
+      v.field(3, "IsCheck", &isCheck)
     }
   }
 

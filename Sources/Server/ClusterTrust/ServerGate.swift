@@ -31,7 +31,9 @@ public final class ServerGate: Sendable {
 
   /// Whether the server had other servers in its gossip pool before this start.
   public let hadPeers: Bool
-  /// Notified when `ca` changes.
+  /// Whether the server was still closing at this start.
+  public let wasClosing: Bool
+  /// Notified when `ca` or `mode` changes.
   package let changes: Signal = Signal()
   private let files: TrustFiles
   private let endpoint: RPCEndpoint
@@ -56,6 +58,7 @@ public final class ServerGate: Sendable {
 
     if isOpen || isBlank { try files.setClosed(!isOpen) }
     let mode: Mode = isOpen ? .open : files.isClosed ? .closed : .closing
+    wasClosing = mode == .closing
     let initial = State(mode: mode, ca: try files.ca(), previousCA: try files.previousCA())
     state = Mutex(initial)
     try enter(initial)
@@ -85,6 +88,7 @@ public final class ServerGate: Sendable {
       try files.setClosed(true)
       try enter(next)
     }
+    changes.notify()
 
     // Servers come back over TLS. Clients register again, and get the CA with their pass.
     for connection in endpoint.connections where !connection.isEncrypted && !connection.isLocal {

@@ -165,6 +165,11 @@ public final class Membership: Sendable {
     driver.give(.setTags(configuration.tags.merging(tags) { configured, _ in configured }))
   }
 
+  /// Gives a pool without keys its first one. See `GossipCore.Input.offerKeys`.
+  public func offer(key: [UInt8], begins: Bool) throws(KeyRingError) {
+    driver.give(.offerKeys(try KeyRing([key]), begins: begins))
+  }
+
   /// Takes a failed server for one that left; one that lives objects and stays.
   /// - Parameter prune: forgets it, too.
   /// - Returns: false if there is no such server.

@@ -144,8 +144,8 @@ import Testing
       try await worker.waitForLog("it was purged")
 
       try await first.succeeds("setup", "revoke", "\(try #require(JoinToken(token)).fields.id)")
-      try await worker.join(token)
-      try await worker.waitForLog("was revoked")
+      let refused = try await worker.setup("join", token)
+      #expect(refused.code == 1 && refused.output.contains("was revoked"), "\(refused.output)")
 
       try await worker.join(try #require(try await first.setup("token", "-client").joinTokens.first))
       try await first.waitForNodes(machines)

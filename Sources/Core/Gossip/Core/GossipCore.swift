@@ -34,6 +34,9 @@ public struct GossipCore: Sendable {
     case setTags([String: String])
     /// Changes or reads the key rings of all members; `keyRing` with the same number tells how it went.
     case keyRing(operation: UInt64, KeyRingOperation)
+    /// Gives a plain pool its first key. Each member is offered the key, and encrypts from the moment that another does. Then any
+    /// member may be told to begin. A member that has keys ignores this.
+    case offerKeys(KeyRing, begins: Bool)
   }
 
   /// What the shell does, in order.
@@ -75,6 +78,8 @@ public struct GossipCore: Sendable {
   public let configuration: GossipConfiguration
   let cipher: GossipCipher
   var keys: KeyRing
+  /// See `Input.offerKeys`.
+  var offeredKeys: KeyRing?
   var random: GossipRandom
 
   var ours: Member
@@ -163,6 +168,10 @@ public struct GossipCore: Sendable {
       ours.incarnation += 1
       broadcast(.alive(ours), about: ours.name)
     case .keyRing(let operation, let order): runKeyRing(operation, order)
+    case .offerKeys(let ring, let begins):
+      guard keys.isEmpty, !ring.isEmpty else { break }
+      offeredKeys = ring
+      if begins { beginEncrypting(with: ring) }
     }
     tick(now)
     defer { outputs = [] }

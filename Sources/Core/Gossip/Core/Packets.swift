@@ -32,6 +32,11 @@ extension GossipCore {
     do throws(Envelope.Refusal) {
       return try Envelope.unpack(bytes, keys, cipher)
     } catch {
+      // A plain packet would not have come here, so only a holder of the offered key gets past this.
+      if case .wronglyKeyed = error, let offeredKeys, let opened = try? Envelope.unpack(bytes, offeredKeys, cipher) {
+        beginEncrypting(with: offeredKeys)
+        return opened
+      }
       switch error {
       case .malformed: statistics.malformed += 1
       case .incompatible: statistics.incompatible += 1
@@ -40,6 +45,13 @@ extension GossipCore {
       }
       return nil
     }
+  }
+
+  mutating func beginEncrypting(with ring: KeyRing) {
+    assert(keys.isEmpty && !ring.isEmpty)
+    keys = ring
+    offeredKeys = nil
+    outputs.append(.keysChanged(ring.all))
   }
 
   private mutating func handle(_ message: Message, from source: GossipAddress, sender: String, now: UInt64) {

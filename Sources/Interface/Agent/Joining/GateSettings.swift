@@ -6,6 +6,8 @@ internal import Linux
 internal import LocalPeers
 internal import Log
 internal import Membership
+internal import Model
+internal import Net
 internal import Transport
 
 /// How an agent without `tls { rpc = true }` protects RPC.
@@ -69,6 +71,17 @@ extension Settings {
         ))
     }
     return found
+  }
+}
+
+extension Membership {
+  /// Encrypts the gossip of a cluster that closes without a key. Otherwise a stranger could announce servers, and have the leader
+  /// remove real ones.
+  func takeKey(from gate: ServerGate) throws {
+    guard gate.mode != .open, let ca = gate.ca else { return }
+    // On loopback, further servers join without a token, and so without the CA.
+    let isOnNetwork = agentMembers.contains { IPAddress($0.addr)?.isLoopback != true }
+    try offer(key: try ca.gossipKey(), begins: gate.wasClosing && gate.mode == .closed && isOnNetwork)
   }
 }
 

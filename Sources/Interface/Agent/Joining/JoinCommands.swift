@@ -117,6 +117,9 @@ public enum JoinCommands {
 
       let machine = try ThisMachine(flags)
       try requireMatch(of: machine, with: token)
+      if token.role == .client, try ServerEnrolment.isRevoked(token) {
+        throw ConfigurationError("the token was revoked: make another with `serai setup token -client` on a server")
+      }
       var file = MachineFile(
         dataDirectory: machine.dataDirectory, region: fields.region, enforcesACLs: fields.enforcesACLs)
       let address = try address(flags, machine)

@@ -14,6 +14,7 @@ struct ServerEnrolment: Sendable {
 
   /// The machines of a cluster are often set up at once, so the issuer may still be starting.
   private static let patience: Duration = .seconds(300)
+  private static let checkTimeout: Duration = .seconds(2)
 
   private var issuerAddress: String { token.fields.servers.first ?? "" }
 
@@ -30,11 +31,33 @@ struct ServerEnrolment: Sendable {
   /// Trades the token for the cluster's keys. Blocks, so it is for a command's main thread.
   /// - Parameter onWait: told once why the issuer does not answer yet.
   func run(onWait: @escaping @Sendable (String) -> Void) throws -> Enrolment.Answer {
-    let outcome = Mutex<Result<Enrolment.Answer, any Error>>(.failure(CancellationError()))
+    try Self.blocking { try await ask(onWait: onWait) }
+  }
+
+  /// Whether a server says that a client's token was revoked. A client may be set up before its servers, so silence is no. Blocks.
+  static func isRevoked(_ token: JoinToken) throws -> Bool {
+    try blocking {
+      var request = Enrolment.Request()
+      request.token = token.text
+      request.isCheck = true
+      let endpoint = try endpoint(for: token, region: token.fields.region)
+      do {
+        let (_, connection) = try await endpoint.connect(
+          toAnyOf: token.fields.servers, hedgeDelay: .milliseconds(200), timeout: checkTimeout)
+        _ = try await connection.call(method: Enrolment.method, body: Binary.encode(request), timeout: checkTimeout)
+        return false
+      } catch {
+        return (error as? RPCError)?.message.contains(Enrolment.revocation) == true
+      }
+    }
+  }
+
+  private static func blocking<Value: Sendable>(_ body: @escaping @Sendable () async throws -> Value) throws -> Value {
+    let outcome = Mutex<Result<Value, any Error>>(.failure(CancellationError()))
     let done = Semaphore()
     Task {
       do {
-        let answer = try await ask(onWait: onWait)
+        let answer = try await body()
         outcome.withLock { $0 = .success(answer) }
       } catch {
         outcome.withLock { $0 = .failure(error) }
@@ -45,15 +68,15 @@ struct ServerEnrolment: Sendable {
     return try outcome.withLock { $0 }.get()
   }
 
-  private func ask(onWait: (String) -> Void) async throws -> Enrolment.Answer {
-    let ourselves = RPCPeer(role: .tool, region: invitation.issuerRegion, name: Settings.hostName())
-    var configuration = RPCConfiguration(ourselves: ourselves)
-    configuration.security = try token.security(forServersOf: invitation.issuerRegion)
-    // The command ends right after this call, and its endpoint with it.
-    let endpoint = try RPCEndpoint(configuration: configuration) { _ in
-      throw RPCError(.unimplemented, "this is no agent")
-    }
+  /// The command ends soon after its call, and the endpoint with it.
+  private static func endpoint(for token: JoinToken, region: String) throws -> RPCEndpoint {
+    var configuration = RPCConfiguration(ourselves: RPCPeer(role: .tool, region: region, name: Settings.hostName()))
+    configuration.security = try token.security(forServersOf: region)
+    return try RPCEndpoint(configuration: configuration) { _ in throw RPCError(.unimplemented, "this is no agent") }
+  }
 
+  private func ask(onWait: (String) -> Void) async throws -> Enrolment.Answer {
+    let endpoint = try Self.endpoint(for: token, region: invitation.issuerRegion)
     var request = Enrolment.Request()
     request.token = token.text
     request.attempt = .random()

@@ -31,6 +31,7 @@ final class GossipDriver: Pollable {
     case leave(CheckedContinuation<Void, Never>)
     case forceLeave(String, prune: Bool)
     case setTags([String: String])
+    case offerKeys(KeyRing, begins: Bool)
     case stop(CheckedContinuation<Void, Never>)
   }
 
@@ -105,7 +106,7 @@ final class GossipDriver: Pollable {
         returning: JoinOutcome(reached: 0, failures: Dictionary(reasons, uniquingKeysWith: { first, _ in first })))
     case .keyRing(_, let continuation): continuation.resume(returning: KeyRingReport())
     case .leave(let continuation), .stop(let continuation): continuation.resume()
-    case .forceLeave, .setTags: break
+    case .forceLeave, .setTags, .offerKeys: break
     }
   }
 
@@ -141,6 +142,7 @@ final class GossipDriver: Pollable {
       step(.leave)
     case .forceLeave(let name, let prune): step(.forceLeave(name, prune: prune))
     case .setTags(let tags): step(.setTags(tags))
+    case .offerKeys(let ring, let begins): step(.offerKeys(ring, begins: begins))
     case .stop(let continuation):
       end()
       continuation.resume()

@@ -65,6 +65,10 @@ extension IdentityEndpoints {
 
     guard call.connection.isEncrypted else { throw refusal("it did not connect over TLS") }
     let request: Enrolment.Request = try call.decoded()
+    if request.isCheck {
+      guard let token = JoinToken(request.token), reader.isRevoked(token.fields.id) else { return Enrolment.Answer() }
+      throw RPCError(.permissionDenied, Enrolment.revocation)
+    }
     guard let gate = configuration.gate, let token = JoinToken(request.token), token.role == .server,
       !request.attempt.isNone
     else { throw refusal("it has no server's join token") }

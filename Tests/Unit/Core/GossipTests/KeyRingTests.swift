@@ -39,6 +39,21 @@ import Testing
     #expect(try #require(simulation.nodes[0].core?.statistics.wronglyKeyed) > 0)
   }
 
+  @Test func plainPoolFollowsTheFirstMemberThatUsesAnOfferedKey() throws {
+    var simulation = Simulation(4, seed: 5)
+    try simulation.startAll()
+    simulation.run(for: 10 * second)
+    for index in 0..<3 { simulation.order(index, .offerKeys(try KeyRing([one]), begins: false)) }
+    simulation.order(3, .offerKeys(try KeyRing([two]), begins: false))
+    simulation.run(for: 10 * second)
+    #expect(simulation.nodes.allSatisfy { $0.core?.installedKeys == [] })
+
+    simulation.order(0, .offerKeys(try KeyRing([one]), begins: true))
+    simulation.run(for: 120 * second)
+    #expect(simulation.nodes.map { $0.core?.installedKeys } == [[one], [one], [one], []])
+    #expect(simulation.present(at: 0) == ["n0.global", "n1.global", "n2.global"])
+  }
+
   @Test func keyIsChangedWhileThePoolRunsWithoutAFailure() throws {
     var simulation = try pool(6)
     func run(_ operation: UInt64, _ order: KeyRingOperation) throws -> KeyRingReport {
