@@ -3,7 +3,7 @@
 import contextlib
 import http.client
 import json
-from typing import Any
+from typing import Any, ClassVar
 
 from agents import PORT, APIError
 
@@ -18,6 +18,9 @@ class Refusal(APIError):
 class API:
     """The API at one address. `timeout` is in seconds."""
 
+    # The cluster's management token. Empty for Nomad, which is open.
+    token: ClassVar[str] = ""
+
     def __init__(self, address: str, timeout: float = 3) -> None:
         self.address: str = address
         self.timeout: float = timeout
@@ -26,7 +29,7 @@ class API:
         """Returns the body of the answer. `path` is what follows /v1/."""
         try:
             with contextlib.closing(http.client.HTTPConnection(self.address, PORT, self.timeout)) as connection:
-                connection.request(method, f"/v1/{path}", body)
+                connection.request(method, f"/v1/{path}", body, {"X-Nomad-Token": self.token} if self.token else {})
                 response = connection.getresponse()
                 answer = response.read()
         except http.client.HTTPException as error:

@@ -50,7 +50,7 @@ class Cluster:
 
         for server in self.servers:
             self._configure(server, server_configuration(server, self.servers, self.shape))
-            server.power_on()
+        client_token = self._start_servers()
         self.require("the servers are ready", self._prepare_servers)
 
         late = {step["Node"] for step in steps if step["Action"] == "join"}
@@ -58,6 +58,8 @@ class Cluster:
             node.volume.mkdir()
             (node.volume / "marker").touch()
             self._configure(node, node_configuration(node, number, self.servers, self.shape))
+            if client_token:
+                node.setup("join", client_token)
             if number not in late:
                 node.power_on()
         self.require("the nodes are ready", lambda: all(self._is_ready(node) for node in self.nodes if node.is_running))
@@ -113,6 +115,28 @@ class Cluster:
             (machine.configuration / "quiet.hcl").write_text(quiet_nomad_configuration({}, "raw_exec"))
         else:
             (machine.configuration / "copies.hcl").write_text("client { copy_large_chroot = false }")
+
+    def _start_servers(self) -> str | None:
+        """Serai's cluster is closed, so its machines join by token. Returns the token for the nodes."""
+        if self.is_nomad:
+            for server in self.servers:
+                server.power_on()
+            return None
+
+        first, *others = self.servers
+        tokens = first.setup("found")
+        first.power_on()
+        for server, token in zip(others, tokens):
+            server.setup("join", token)
+            server.power_on()
+
+        def signs_in() -> bool:
+            API.token = first.create_management_token() or ""
+            return bool(API.token)
+
+        self.require("the operator has a token", signs_in)
+        # A clock may be stepped past any expiry.
+        return first.setup("token", "-client", "-ttl=0")[0]
 
     def _prepare_servers(self) -> bool:
         api = self.leader().api

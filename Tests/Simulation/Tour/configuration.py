@@ -79,7 +79,6 @@ def _common(machine: Machine) -> str:
         name      = "{machine.name}"
         data_dir  = "{machine.disk}"
         bind_addr = "{machine.address}"
-        acl {{ enabled = false }}
     """
 
 

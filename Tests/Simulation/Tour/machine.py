@@ -1,12 +1,14 @@
 """A host for one agent, made of network, mount and PID namespaces and plugged into a bridge."""
 
+import json
 import os
+import re
 import signal
 import subprocess
 import threading
 from pathlib import Path
 
-from agents import ENVIRONMENT
+from agents import ENVIRONMENT, PORT
 from api import API
 from cleanup import children_of, kill_with_child, remove_cgroups
 
@@ -121,6 +123,18 @@ class Machine:
         command = [*self._enter, "env", *environment, str(self._program), "agent", f"-config={self.configuration}"]
         with self._log.open("ab") as log:
             self._agent = subprocess.Popen(command, stdout=log, stderr=log, start_new_session=True)
+
+    def setup(self, command: str, *arguments: str) -> list[str]:
+        """Runs `serai setup` on the machine's files, which needs no power. Returns the join tokens that it prints."""
+        line = [str(self._program), "setup", command, f"-config={self.configuration}", *arguments]
+        return re.findall(r"echo (\S+) \|", subprocess.check_output(line, env=self._environment, text=True))
+
+    def create_management_token(self) -> str | None:
+        """Asks as the server's operator. None while there is no leader."""
+        line = [*self._enter, str(self._program), "acl", "token", "create", "-type=management", "-json"]
+        environment = ENVIRONMENT | {"NOMAD_ADDR": f"http://{self.address}:{PORT}"}
+        result = subprocess.run(line, env=environment, capture_output=True, check=False)
+        return json.loads(result.stdout)["SecretID"] if result.returncode == 0 else None
 
     def kill_agent(self) -> None:
         if agent := self._agent:

@@ -118,7 +118,7 @@ class Terminal:
     def _launch(self, api: API, command: str, arguments: list[str]) -> subprocess.Popen[str]:
         return subprocess.Popen(
             [self._program, *command.split(), *arguments],
-            env={"NOMAD_ADDR": f"http://{api.address}:{PORT}", "NOMAD_CLI_SHOW_HINTS": "false"},
+            env={"NOMAD_ADDR": f"http://{api.address}:{PORT}", "NOMAD_TOKEN": api.token, "NOMAD_CLI_SHOW_HINTS": "false"},
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
         )
 
