@@ -11,7 +11,10 @@ extension BodyDecoder {
     var decoder = BodyDecoder(context: EvaluationContext())
     decoder.version1Source = source
     let object = decoder.object(parsed.result, schema: schema)
-    return Parsed(result: object, diagnostics: parsed.diagnostics + decoder.diagnostics)
+    // What seems to be missing from a file that could not be parsed may well be there.
+    let isParsed = !parsed.diagnostics.contains { $0.severity == .error }
+    let found = decoder.diagnostics.filter { isParsed || $0.summary != "Missing argument" }
+    return Parsed(result: object, diagnostics: parsed.diagnostics + found)
   }
 
   /// The body as it would be written in HCL 2, except for repeated blocks. Unchanged if the file is HCL 2.

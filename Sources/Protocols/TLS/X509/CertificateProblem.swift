@@ -55,7 +55,8 @@ extension CertificateProblem.Kind {
     case .notYetValid:
       "correct the clocks (`serai doctor` checks them); if a wrong clock issued it, run `serai tls renew`"
     case .untrusted:
-      "install the current CA file and certificate on both sides; `serai tls renew` issues new ones from the cluster's CA"
+      "install the current CA file and certificate on both sides. With `setup found`, the CA file is server/ca.pem in a server's "
+        + "data directory; with `setup cluster`, `serai tls renew` issues new certificates"
     case .authorityExpired: "replace the CA, beginning with `serai tls ca replace trust`"
     case .wrongName:
       "use an address and a region that it was made for; `serai tls cert info <file>` shows its names"

@@ -55,4 +55,13 @@ import Testing
     let json = try parse(#"{"Name": "shop", "networkPolicy": null}"#).applied(to: try restricted())
     #expect(json.namespace.networkPolicy == nil && json.namespace.isStrict)
   }
+
+  @Test func aFileInUTF16IsNotSaidToLackItsName() {
+    let bytes: [UInt8] = [0xFF, 0xFE] + "name = \"shop\"\n".utf8.flatMap { [$0, 0] }
+    let error = #expect(throws: CommandFailure.self) {
+      try NamespaceSpecification.parse(bytes, name: "shop.hcl", format: nil)
+    }
+    let message = error.map { "\($0)" } ?? ""
+    #expect(message.contains("UTF-16") && !message.contains("Missing argument"), "\(message)")
+  }
 }

@@ -1,4 +1,5 @@
 internal import Codec
+internal import HTTP
 
 let openUI = Command(
   path: ["ui"], arguments: "[identifier]", summary: "Open the web UI",
@@ -38,11 +39,16 @@ let openUI = Command(
     }
     query["ott"] = secret
   }
-  let url: String = try page.url(invocation, query: query)
+  // An agent behind the operator's socket runs, and its TCP port may speak TLS. Others are not asked: the URL is printed also
+  // while they are down.
+  let isOnSocket: Bool =
+    invocation.client.operatorSocket(for: try HTTPAddress(parsing: invocation.client.address)) != nil
+  let settings: JSONValue = (isOnSocket ? try? invocation.client.get("/ui/settings.json") : nil) ?? .null
+  var url: String = try page.url(invocation, query: query)
+  if settings["HasTLS"] == true, url.hasPrefix("http:") { url = "https" + url.dropFirst("http".count) }
   if invocation.has("show-url") {
     invocation.terminal.print("URL for web UI: \(url)")
-    // With settings given, the agent is not asked: the URL is printed also while it is down.
-    if wish == nil, isCaptured, try WebPage.needsProxy(invocation, settings: .null) {
+    if wish == nil, isCaptured, try WebPage.needsProxy(invocation, settings: settings) {
       invocation.terminal.write(
         "A browser may not be able to connect to this agent by itself. Add -proxy to serve the UI on 127.0.0.1.\n",
         to: 2)
