@@ -82,7 +82,7 @@ final class RuleSet {
 
   deinit { seccomp_release(context) }
 
-  /// The other ABIs that this processor runs: then their calls are filtered, not killed.
+  /// The other ABIs that this processor runs: then their calls are filtered, not killed. Earlier rules do not hold for them.
   func addForeignABIs() throws(SandboxError) {
     for case let architecture? in [Processor.host.foreign, Processor.host.x32] {
       try Self.check(seccomp_arch_add(context, architecture))
@@ -93,9 +93,8 @@ final class RuleSet {
     if result < 0 { throw SandboxError("seccomp", "architecture", "libseccomp refused: \(Errno(rawValue: -result))") }
   }
 
-  /// Whether libseccomp or this project's list of newer calls knows the name.
+  /// Nil for a name that this libseccomp does not know.
   static func number(of name: String) -> Int32? {
-    if let newer = SystemCalls.newerAllowed.first(where: { $0.name == name }) { return newer.number }
     let number = seccomp_syscall_resolve_name(name)
     return number == -1 ? nil : number  // __NR_SCMP_ERROR; other negative numbers: not on this processor
   }

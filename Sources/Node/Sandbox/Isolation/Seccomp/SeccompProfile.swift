@@ -67,21 +67,39 @@ public struct SeccompProfile: Sendable {
   /// The filter for a task with these capabilities. A call that is on the list and unknown to this processor or libseccomp
   /// is left to the default action.
   func compiled(allowsForeignABI: Bool, capabilities: UInt64 = 0) throws(SandboxError) -> SeccompFilter {
+    let applying: [Rule] = rules.filter { rule in
+      rule.action.code != otherwise.code && capabilities & rule.includedCapabilities == rule.includedCapabilities
+        && capabilities & rule.excludedCapabilities == 0
+    }
     let filter = try RuleSet(otherwise: otherwise)
-    if allowsForeignABI { try filter.addForeignABIs() }
-    for rule in rules where rule.action.code != otherwise.code {
-      if capabilities & rule.includedCapabilities != rule.includedCapabilities
-        || capabilities & rule.excludedCapabilities != 0
-      {
-        continue
+
+    // libseccomp translates a number for other ABIs by its name, so the calls that it cannot name come before those ABIs.
+    var refusals: [FilterInstruction] = []
+    for call in SystemCalls.newerAllowed where RuleSet.number(of: call.name) == nil {
+      for rule in applying where rule.names.contains(call.name) {
+        try filter.add(rule.action, number: call.number, rule.conditions)
+        guard allowsForeignABI, rule.conditions.isEmpty, rule.action.code != RuleSet.Action.allow.code else { continue }
+        refusals += [.next(ifEqual: UInt32(call.number)), .answer(rule.action.code)]
       }
+    }
+
+    if allowsForeignABI { try filter.addForeignABIs() }
+    for rule in applying {
       for name in rule.names {
         // A negative number is that of a call which only other ABIs have.
         guard let number = RuleSet.number(of: name), number >= 0 || allowsForeignABI else { continue }
         try filter.add(rule.action, number: number, rule.conditions)
       }
     }
-    return SeccompFilter(programs: [try filter.compiled()])
+    // The profile comes last, because it may forbid further filters.
+    return SeccompFilter(programs: (refusals.isEmpty ? [] : [Self.forEveryABI(refusals)]) + [try filter.compiled()])
+  }
+
+  /// A program of tests for newer calls, which have the same number in every ABI but for the bit that marks x32.
+  private static func forEveryABI(_ tests: [FilterInstruction]) -> [UInt8] {
+    let x32Bit: UInt32 = 1 << 30
+    let number: [FilterInstruction] = [.load(0), FilterInstruction(code: FilterInstruction.Code.and, value: ~x32Bit)]
+    return (number + tests + [.answer(RuleSet.Action.allow.code)]).flatMap(\.bytes)
   }
 
   private static func action(_ value: JSONValue?, errno: JSONValue?, field: String) throws(SandboxError)
@@ -154,6 +172,7 @@ private struct RuleFilter {
       for (key, value) in filter.members {
         switch key {
         case "arches":
+          if (value.arrayValue ?? []).isEmpty { continue }
           let matches = (value.arrayValue ?? []).contains { $0.stringValue.map(names.contains) ?? false }
           if matches != isIncluded { return nil }
         case "minKernel":

@@ -40,6 +40,25 @@ struct FilterMachine {
 }
 
 @Suite struct ForeignABIFilterTests {
+  /// libseccomp 2.5.4 has no name for mseal(2), number 462 in every ABI.
+  @Test(arguments: [false, true]) func aProfileMayNameNewerCalls(allowsForeignABI: Bool) throws {
+    func answer(_ action: String, otherwise: String, _ architecture: UInt32, call: UInt32 = 462) throws -> UInt32 {
+      let text: String = """
+        {"defaultAction": "SCMP_ACT_\(otherwise)", "syscalls": [
+          {"names": ["reboot", "mseal", "unheard_of"], "action": "SCMP_ACT_\(action)", "includes": {"arches": []}}]}
+        """
+      let filter = try SeccompProfile(json: text).compiled(allowsForeignABI: allowsForeignABI)
+      return FilterMachine(programs: filter.programs)
+        .answer(number: call, architecture: architecture, arguments: [0, 0, 0, 0, 0, 0])
+    }
+    let (allowed, refused): (UInt32, UInt32) = (0x7fff_0000, 0x5_0001)
+    #expect(try answer("ALLOW", otherwise: "ERRNO", Processor.host.own) == allowed)
+    for architecture in [Processor.host.own] + (allowsForeignABI ? [Processor.host.foreign] : []) {
+      #expect(try answer("ERRNO", otherwise: "ALLOW", architecture) == refused)
+      #expect(try answer("ERRNO", otherwise: "ALLOW", architecture, call: 3) == allowed)
+    }
+  }
+
   #if arch(x86_64)
     @Test func allowing32BitProgramsGivesOthersNothingMore() throws {
       let strict = FilterMachine(programs: try SeccompFilter.standard().programs)
