@@ -38,7 +38,6 @@
   DO(archive_read_support_format_raw)                                                                                 \
   DO(archive_read_support_format_tar)                                                                                 \
   DO(archive_read_support_format_zip)                                                                                 \
-  DO(archive_version_number)                                                                                          \
   DO(archive_write_close)                                                                                             \
   DO(archive_write_data)                                                                                              \
   DO(archive_write_free)                                                                                              \
@@ -49,6 +48,7 @@
 #include "../lazy_library.h"
 
 #include <locale.h>
+#include <stdbool.h>
 
 LAZY_HIDDEN void serai_archive_load(void);
 void serai_archive_load(void) { lazy_load_or_exit(); }
@@ -60,8 +60,8 @@ static pthread_once_t locale_once = PTHREAD_ONCE_INIT;
 static locale_t utf8_locale;
 static void make_locale(void) { utf8_locale = newlocale(LC_CTYPE_MASK, "C.UTF-8", (locale_t)0); }
 
-void serai_archive_use_utf8(void);
-void serai_archive_use_utf8(void) {
-  pthread_once(&locale_once, make_locale);
-  if (utf8_locale) uselocale(utf8_locale);
+void serai_archive_use_utf8(bool wanted);
+void serai_archive_use_utf8(bool wanted) {
+  if (wanted) pthread_once(&locale_once, make_locale);
+  uselocale(wanted && utf8_locale ? utf8_locale : LC_GLOBAL_LOCALE);
 }

@@ -3,6 +3,7 @@
 #pragma once
 #include <archive.h>
 #include <archive_entry.h>
+#include <stdbool.h>
 
 // The kinds of entries are macros with casts, which Swift does not see.
 enum {
@@ -14,9 +15,9 @@ enum {
 /// Loads the library, once; from any thread. NULL, or a message that names the package to install and stays valid.
 const char *_Nullable serai_archive_try_load(void);
 
-/// Gives the calling thread the locale C.UTF-8. libarchive converts the names of entries to the thread's character set, and
-/// in the "C" locale it drops those that are not ASCII.
-void serai_archive_use_utf8(void);
+/// Gives the calling thread the locale C.UTF-8, or "C" again. libarchive converts the names of entries to the thread's
+/// character set. In UTF-8 it composes their accents. In "C" it keeps a tar file's bytes, but drops a zip file's UTF-8 names.
+void serai_archive_use_utf8(bool wanted);
 
 /// The bytes that the calling thread has allocated, less those that it has freed, by jemalloc's counters. Always 0 under
 /// another allocator.

@@ -17,7 +17,7 @@ final class ArchiveReader {
 
   /// Reads a pipe, or a file from its beginning.
   init(_ file: OpenFile, _ context: FetchContext) throws(ArtifactError) {
-    serai_archive_use_utf8()
+    serai_archive_use_utf8(true)
     self.context = context
     (stream, source) = try Self.explaining(context) { try Self.open(file, context) }
   }

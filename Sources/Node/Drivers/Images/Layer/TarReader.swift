@@ -47,14 +47,13 @@ package final class TarReader {
       padding.isAdded = chunk.isEmpty
       return chunk.isEmpty ? [UInt8](repeating: 0, count: (512 - padding.count) % 512 + 1024) : chunk
     }
-    // In the C locale older versions keep a name's bytes, while in a UTF-8 locale they normalise it. Newer ones
-    // need the UTF-8 locale.
-    if archive_version_number() >= 3_007_005 { serai_archive_use_utf8() }
     archive_read_support_format_tar(stream.archive)
     try stream.open()
   }
 
   package func next() throws -> TarEntry? {
+    // Names keep their bytes, also on a thread that has unpacked an artifact before.
+    serai_archive_use_utf8(false)
     header = try stream.nextHeader()
     guard let header else { return nil }
 

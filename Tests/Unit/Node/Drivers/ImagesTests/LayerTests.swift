@@ -72,6 +72,17 @@ import Testing
     await expectFailure(.refused, "detours") { try await other.pull(layers: layer) }
   }
 
+  @Test func namesKeepTheirBytes() async throws {
+    let setup = try Setup()
+    let names: [String] = ["re\u{301}sume\u{301}", "r\u{e9}sum\u{e9}"]
+    let image = try await setup.pull(
+      layers: tar(
+        Member(name: "a", content: [0], pax: ["path": names[0]]),
+        Member(name: "b", content: [1], pax: ["path": names[1]]),
+        Member(name: "link", type: "2", target: "a", pax: ["linkpath": names[0]])))
+    #expect(try (names + ["link"]).map { try Files.read(image.layers[0] + "/" + $0) } == [[0], [1], [0]])
+  }
+
   @Test func anArchiveCannotSetTheAttributesOfOverlayfs() async throws {
     let setup = try Setup()
     let names = ["trusted.overlay.redirect", "trusted.overlay.opaque", "user.overlay.opaque", "user.kept"]
