@@ -13,4 +13,16 @@ extension AllocationPlan {
       return byLabel[first.label]?.dropFirst(occurrence).first ?? first
     }
   }
+
+  /// The ports that tasks declare in their `resources`, labelled `<task>_<label>`, as they are on the host.
+  var portsOfTasks: [TaskEnvironmentInput.Port] {
+    group.tasks.flatMap { task -> [TaskEnvironmentInput.Port] in
+      let declared = (task.resources?.networks ?? []).flatMap { $0.reservedPorts + $0.dynamicPorts }
+      if declared.isEmpty { return [] }
+      let labels: Set<String> = Set(declared.map(\.label))
+      return ports(visibleTo: task).filter { labels.contains($0.label) }.map {
+        TaskEnvironmentInput.Port(label: task.name + "_" + $0.label, hostIP: $0.hostIP, hostPort: $0.hostPort)
+      }
+    }
+  }
 }

@@ -182,6 +182,7 @@ package struct AllocationPlan: Sendable {
     input.memoryMB = Int(held?.memory.memoryMB ?? Int64(task.resources?.memoryMB ?? 0))
     input.memoryMaxMB = max(Int(held?.memory.memoryMaxMB ?? Int64(task.resources?.memoryMaxMB ?? 0)), 0)
     input.ports = ports(visibleTo: task)
+    input.portsOfTasks = portsOfTasks
     input.upstreams = group.services.flatMap(\.upstreams)
     input.meta = job.meta.merging(group.meta) { _, new in new }.merging(task.meta) { _, new in new }
     for key in job.parameterizedJob?.metaOptional ?? [] where input.meta[key] == nil { input.meta[key] = "" }

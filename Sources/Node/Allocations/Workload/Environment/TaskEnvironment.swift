@@ -51,6 +51,8 @@ package struct TaskEnvironmentInput: Sendable {
   package var taskDirectory = "/local"
   package var secretsDirectory = "/secrets"
   package var ports: [Port] = []
+  /// See `AllocationPlan.portsOfTasks`. A label of `ports` wins over one of these.
+  var portsOfTasks: [Port] = []
   /// A container's `port_map`, whose labels need not be those of `ports`.
   package var portMap: [String: Int] = [:]
   /// The `NOMAD_GANG_*` variables.
@@ -94,6 +96,7 @@ package struct TaskEnvironment: Sendable {
     own.reserveCapacity(40)
     own["NOMAD_ATTEMPT"] = input.attempt.map(String.init)
     for (name, value) in Self.fixed(input) { own[name] = value }
+    for port in input.portsOfTasks { Self.add(port, to: &own) }
     for (label, port) in input.portMap { own[Self.cleaned("NOMAD_PORT_" + label)] = String(port) }
     for port in input.ports { Self.add(port, to: &own) }
     // Whoever dispatches a job chooses its meta, so meta can't name the job's `env` or the host's variables.
