@@ -20,16 +20,16 @@ public struct ConsulAgentInfo: Sendable {
 
   /// The node attributes that Nomad documents. Those of a cluster other than the default one have its name after `consul.`.
   /// - Parameter hostAddress: the address at which tasks reach what listens on all of the host's.
-  public func attributes(cluster: String, hostAddress: String = "") -> [String: String] {
+  /// - Parameter proxiesUseTLS: whether proxies speak TLS to the gRPC port.
+  public func attributes(cluster: String, hostAddress: String = "", proxiesUseTLS: Bool = false) -> [String: String] {
     let prefix = cluster == ConsulConfiguration.defaultName ? "consul." : "consul.\(cluster)."
-    let tlsPort = debug["GRPCTLSPort"]?.integer(in: -1...65_535) ?? 0
     let revision = config["Revision"]?.stringValue
     let values: [String: String?] = [
       "version": version, "revision": revision, "datacenter": config["Datacenter"]?.stringValue,
       "segment": debug["SegmentName"]?.stringValue, "sku": hasNamespaces ? "ent" : "oss",
       "server": config["Server"]?.boolValue.map { String($0) },
       "connect": debug["ConnectEnabled"]?.boolValue.map { String($0) },
-      "grpc": (tlsPort > 0 ? tlsPort : debug["GRPCPort"]?.integer(in: -1...65_535)).map { String($0) },
+      "grpc": grpcPort(prefersTLS: proxiesUseTLS).map { String($0) },
       "dns.port": debug["DNSPort"]?.integer(in: -1...65_535).map { String($0) }, "ft.namespaces": String(hasNamespaces),
       "partition": hasNamespaces ? config["Partition"]?.stringValue ?? "default" : nil,
     ]
@@ -37,6 +37,13 @@ public struct ConsulAgentInfo: Sendable {
     attributes["unique.\(prefix)dns.addr"] = dnsAddress(hostAddress)
     for case (let name, let value?) in values where !value.isEmpty { attributes[prefix + name] = value }
     return attributes
+  }
+
+  /// From 1.14 on a server names a port for TLS even if it has no certificate. Before, one port served either kind.
+  private func grpcPort(prefersTLS: Bool) -> Int? {
+    let plain: Int? = debug["GRPCPort"]?.integer(in: -1...65_535)
+    guard let secure: Int = debug["GRPCTLSPort"]?.integer(in: 1...65_535) else { return plain }
+    return prefersTLS || (plain ?? 0) <= 0 ? secure : plain
   }
 
   /// The first address of Consul's DNS that a task with a network of its own can reach, so none on loopback.

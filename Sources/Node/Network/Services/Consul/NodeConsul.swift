@@ -98,7 +98,9 @@ package final class NodeConsul: Sendable {
       (try? SockaddrTemplate.evaluate("{{ or GetPrivateIP GetPublicIP }}")) ?? ""
     }
     do throws(ConsulError) {
-      attributes = try await clusters[name]?.client.info(anew: true).attributes(cluster: name, hostAddress: address)
+      let client = clusters[name]?.client
+      attributes = try await client?.info(anew: true).attributes(
+        cluster: name, hostAddress: address, proxiesUseTLS: client?.configuration.grpcCAFile.isEmpty == false)
     } catch {
       if warns { log.warn("failed to reach Consul, retrying", ["error": error.description]) }
       return false
