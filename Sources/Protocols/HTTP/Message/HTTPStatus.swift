@@ -41,6 +41,8 @@ public struct HTTPStatus: RawRepresentable, Hashable, Sendable, CustomStringConv
   public static let unprocessableContent = HTTPStatus(422)
   /// Too many requests; later it may be taken.
   public static let tooManyRequests = HTTPStatus(429)
+  /// The request line and headers are larger than the server reads.
+  public static let headersTooLarge = HTTPStatus(431)
   /// A fault of the server's.
   public static let internalServerError = HTTPStatus(500)
   /// The server does not do this.

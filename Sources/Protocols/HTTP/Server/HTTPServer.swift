@@ -190,7 +190,7 @@ final class ServerCore: Sendable {
       thread_count: UInt32(clamping: threads),
       connection_limit: UInt32(clamping: configuration.maxConnections * (threads + 1)),
       idle_timeout: UInt32(clamping: configuration.idleTimeout.components.seconds),
-      connection_memory: configuration.maxHeaderBytes, context: Unmanaged.passUnretained(self).toOpaque(),
+      connection_memory: configuration.connectionBytes, context: Unmanaged.passUnretained(self).toOpaque(),
       access: serveRequest, request_begins: requestBegins, request_completed: requestCompleted,
       connection_changed: connectionChanged, priorities: nil, retrieve_certificate: nil)
     guard let security else { return serai_mhd_start(&settings) }

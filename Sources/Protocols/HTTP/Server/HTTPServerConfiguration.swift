@@ -50,8 +50,11 @@ public struct HTTPServerConfiguration: Sendable {
   public var maxConnectionsPerClient = 100
   /// TLS connections that have not sent a request line yet; see `PendingHandshakes`.
   public var maxHandshakes = 1024
-  /// Bytes of request line and headers together; also room for the response's headers.
+  /// Bytes of request line and headers together.
   public var maxHeaderBytes = 32768
+  /// libmicrohttpd reads into one half of a connection's memory. The other takes a copy of the cookies, and a record for each
+  /// field and cookie.
+  var connectionBytes: Int { 2 * (maxHeaderBytes + 4096) }
   /// Bytes of a request body; beyond it the request is answered 413.
   public var maxBodyBytes = 64 << 20
   /// Paths whose requests may have larger bodies, with their limits in bytes.

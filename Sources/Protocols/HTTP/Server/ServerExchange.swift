@@ -71,6 +71,11 @@ final class ServerExchange {
 
   private func acceptHead(_ native: OpaquePointer, _ method: UnsafePointer<CChar>?) -> Step {
     headers = readHeaders(of: native)
+    let limit: Int = server.configuration.maxHeaderBytes
+    let fieldBytes: Int = headers.fields.reduce(0) { $0 + $1.name.utf8.count + $1.value.utf8.count }
+    guard (rawTarget?.utf8.count ?? 0) + fieldBytes <= limit else {
+      return refuse(.text("the request line and headers are larger than \(limit) bytes", status: .headersTooLarge))
+    }
     let target: HTTPTarget
     do throws(HTTPTargetError) {
       guard let rawTarget else { throw HTTPTargetError(message: "the request target is not UTF-8: percent-encode it") }

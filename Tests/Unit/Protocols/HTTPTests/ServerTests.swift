@@ -123,6 +123,15 @@ import Testing
     }
   }
 
+  @Test(arguments: [(1, 32_000, "200"), (40, 790, "200"), (1, 33_000, "431")])
+  func cookiesCountOnce(count: Int, bytes: Int, status: String) async throws {
+    try await withServer({ _ in }, handler: { _ in .text("reached") }) { _, port in
+      let cookies = (0..<count).map { "c\($0)=" + String(repeating: "x", count: bytes) }.joined(separator: "; ")
+      let answer = try await RawClient(port: port).exchange("GET / HTTP/1.1\r\nHost: h\r\nCookie: \(cookies)\r\n\r\n")
+      #expect(answer.status.contains(status))
+    }
+  }
+
   @Test func aHeaderBeyondTheLimitIsRefused() async throws {
     try await withServer({ $0.maxHeaderBytes = 8192 }, handler: { _ in .text("reached") }) { _, port in
       let client = try RawClient(port: port)
