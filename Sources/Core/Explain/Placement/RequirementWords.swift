@@ -44,7 +44,8 @@ struct RequirementWords {
     case .constraint(let text):
       self.init(.constraint, needs: text, .fail, "match") { node in
         obstacles.observe(constraint: text, on: node).map { seen in
-          seen.value.map { "\"\($0)\"" } ?? "no \(seen.attribute)"
+          guard let value = seen.value else { return "no \(seen.attribute)" }
+          return "\"\(value)\"" + (seen.remark.map { " (\($0))" } ?? "")
         }
       }
     case .driver(let name):

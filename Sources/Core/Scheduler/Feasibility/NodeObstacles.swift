@@ -55,10 +55,11 @@ package struct NodeObstacles {
   }
 
   /// What a node has for the left side of a constraint; nil if that is a literal.
-  package func observe(constraint text: String, on node: Node) -> (attribute: String, value: String?)? {
+  package func observe(constraint text: String, on node: Node) -> (attribute: String, value: String?, remark: String?)?
+  {
     guard let constraint = requirement.constraints.first(where: { $0.text == text }) else { return nil }
     if case .literal = constraint.left { return nil }
-    return (String(text.prefix { $0 != " " }), constraint.left.value(on: node))
+    return (String(text.prefix { $0 != " " }), constraint.left.value(on: node), constraint.remark(on: node))
   }
 
   /// What a node has free, once `obstacles` has been asked about it.

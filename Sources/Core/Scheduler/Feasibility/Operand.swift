@@ -103,6 +103,16 @@ struct NodeConstraint: Sendable {
 
   var isUniqueToNode: Bool { left.isUniqueToNode || right.isUniqueToNode }
 
+  /// Why a value fails a version constraint, where its numbers do not show that.
+  func remark(on node: Node) -> String? {
+    guard operation == .version || operation == .semanticVersion, let text = left.version(on: node) else { return nil }
+    guard let version = Version(text, grammar: operation == .version ? .lenient : .semantic) else {
+      return "not a valid version"
+    }
+    guard version.isPrerelease else { return nil }
+    return "its suffix makes it a pre-release" + (operation == .version ? "; the operator semver compares those" : "")
+  }
+
   func holds(on node: Node, comparing comparison: inout OperandComparison) -> Bool {
     guard let operation else { return false }
     if operation == .version || operation == .semanticVersion {

@@ -67,7 +67,8 @@ private struct DynamicExpansion {
     guard block.labels.count == 1 else {
       report(
         "Invalid dynamic block",
-        "A dynamic block has one label, the type of the blocks that it stands for; not \(block.labels.count).",
+        "A dynamic block has one label, the type of the blocks that it stands for; not \(block.labels.count)."
+          + " Their own labels are its argument labels = […].",
         block.headerRange)
       return []
     }
@@ -130,11 +131,11 @@ private struct DynamicExpansion {
       var inner = variables
       inner[iterator] = .object(["key": key, "value": value])
       guard let (labels, ranges) = self.labels(block, outer.child(inner)) else { return out }
-      out.append(
-        Block(
-          type: block.labels[0], labels: labels, body: expand(content.body, inner, outer),
-          typeRange: block.labelRanges[0],
-          labelRanges: ranges, headerRange: block.headerRange))
+      var generated = Block(
+        type: block.labels[0], labels: labels, body: expand(content.body, inner, outer),
+        typeRange: block.labelRanges[0], labelRanges: ranges, headerRange: block.headerRange)
+      generated.isGenerated = true
+      out.append(generated)
     }
     return out
   }

@@ -58,6 +58,7 @@ public struct BodyDecoder {
     let names: [String]
     let ranges: [SourceRange]
     let headerRange: SourceRange
+    let isGenerated: Bool
 
     /// The labels of `block`.
     public init(of block: Block) {
@@ -65,15 +66,19 @@ public struct BodyDecoder {
       names = block.labels
       ranges = block.labelRanges
       headerRange = block.headerRange
+      isGenerated = block.isGenerated
     }
   }
 
   private mutating func readLabels(_ labels: Labels, _ schema: BlockSchema, into result: inout JSONObject) {
     for (place, key) in schema.labels.enumerated() {
       guard place < labels.names.count else {
+        // A dynamic block has this fault once, not for each element.
+        if labels.isGenerated, diagnostics.last?.subject == labels.headerRange { return }
+        let example: String =
+          labels.isGenerated ? "labels = [\"…\"], beside for_each" : "\(labels.type) \"…\" { … }"
         report(
-          "Missing label",
-          "A \(labels.type) block needs \(schema.labels.count) label(s), as in: \(labels.type) \"…\" { … }",
+          "Missing label", "A \(labels.type) block needs \(schema.labels.count) label(s), as in: \(example)",
           labels.headerRange)
         return
       }

@@ -76,6 +76,8 @@ public struct Block: Sendable {
   public var labelRanges: [SourceRange]
   /// Type and labels, without the body.
   public var headerRange: SourceRange
+  /// Whether a `dynamic` block has made it, whose labels are an argument.
+  var isGenerated: Bool = false
 
   /// A block with everything given.
   public init(

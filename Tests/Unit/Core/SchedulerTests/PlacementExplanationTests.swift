@@ -28,6 +28,19 @@ import Testing
     )
   }
 
+  @Test(arguments: [
+    ("6.1.0-18-amd64", "\"6.1.0-18-amd64\" (its suffix makes it a pre-release"),
+    ("6.10.7-200.fc40.x86_64", "(not a valid version)"), ("4.19", "\"4.19\""),
+  ])
+  func aValueThatIsNoReleaseIsCalledSo(value: String, words: String) throws {
+    var cluster = Cluster()
+    try cluster.addNodes(1) { _, node in node.meta["kernel"] = value }
+    try cluster.run(makeJob("a") { $0.constraints = [makeConstraint("${meta.kernel}", "version", ">= 5.15")] })
+    let response = PlacementExplanation.explain(JobKey("default", "a"), cluster.waits, showsNodes: true)
+    let reasons: String = try #require(response?.groups.first).reasons.joined()
+    #expect(reasons.contains(words), "\(reasons)")
+  }
+
   /// A canary comes beside what runs; it is missing although the count is there.
   @Test func aCanaryWithoutAPlaceIsExplained() throws {
     var cluster = Cluster()
