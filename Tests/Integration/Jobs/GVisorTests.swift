@@ -268,6 +268,19 @@ struct GVisorTests {
     }
   }
 
+  @Test func aScriptThatCannotBeLoadedGetsItsDiagnosis() async throws {
+    try await Scratch.with { scratch in
+      let (host, image) = (try await NetworkHost(scratch), try await BusyboxImage(scratch))
+      let agent = try await start(host, image)
+      let script = "template {\n destination = \"local/run\"\n perms = \"755\"\n data = \"#!/bin/sh\\r\\n\"\n}"
+      let config = Self.runtime + "entrypoint = [\"/local/run\"]"
+
+      #expect(try await end(of: "a", job(image, "a", "true", config: config, task: script), agent).status == "failed")
+      let events: String = await agent.events(of: "a")
+      #expect(events.contains("CRLF") && !events.contains("pids_limit"), "\(events)")
+    }
+  }
+
   @Test func aNodeWithoutTheRuntimeGetsNoSuchWork() async throws {
     try await Scratch.with { scratch in
       let (host, image) = (try await NetworkHost(scratch), try await BusyboxImage(scratch))

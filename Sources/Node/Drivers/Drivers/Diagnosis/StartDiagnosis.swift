@@ -5,7 +5,9 @@ extension SupervisedTasks {
   /// The error of a failed start, after the cause that the task's files show.
   static func diagnosed(_ failure: SupervisorError, of sandbox: Sandbox) async -> DriverError {
     var error: DriverError = startError(failure)
-    let wasFound: Bool = failure.step == "\(StepName.execute)"
+    // Under gVisor the search has root's rights, and runsc tells whether the task's user may run what was found.
+    let isLoadedByGVisor: Bool = failure.step == "\(StepName.runsc)" && !error.message.contains("permission denied")
+    let wasFound: Bool = failure.step == "\(StepName.execute)" || isLoadedByGVisor
     guard wasFound || failure.step == "\(StepName.command)", let fault = await sandbox.programFault() else {
       return error
     }

@@ -102,9 +102,11 @@ enum Runsc {
       (try? JSON.decode(JSONObject.self, from: String($0)))?["msg"]?.stringValue
     }
     let ending: String = status.signal.map { "signal \($0)" } ?? "exit code \(status.exitCode ?? 0)"
-    return SystemError(
-      "start", "gVisor", Errno(rawValue: 0),
-      advice: "\(messages.last ?? ending). If that names no cause, raise the task's memory or pids_limit: "
-        + "gVisor's own memory and threads count against them")
+    let cause: String = messages.last ?? ending
+    let hint: String =
+      ". If that names no cause, raise the task's memory or pids_limit: gVisor's own memory and threads count against them"
+    // A kernel that tries to load the program has had room to start.
+    let isAboutProgram: Bool = cause.contains("failed to load")
+    return SystemError("start", "gVisor", Errno(rawValue: 0), advice: isAboutProgram ? cause : cause + hint)
   }
 }
