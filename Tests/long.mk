@@ -274,4 +274,15 @@ long.packages.run = PROGRAMS=$(abspath $(PROGRAMS)) Tests/Hosts/Packages/run.sh 
 
 long.old-libraries.about = the tests of what libraries do, on Debian 11's, with libcurl for GnuTLS and for OpenSSL
 long.old-libraries.needs = integration-tests test-tools $(OLD_LIBRARIES)
-long.old-libraries.run = Tests/Hosts/Packages/old-libraries.sh $(OLD_LIBRARIES) $(TEST_BUNDLE)
+long.old-libraries.run = Tests/Hosts/Packages/other-libraries.sh $(OLD_LIBRARIES) $(TEST_BUNDLE)
+
+# Fetched for each run, because sid changes daily.
+NEW_LIBRARIES := $(BUILD)/debian-sid
+long.new-libraries.about = the same tests as old-libraries, on today's libraries of Debian sid
+long.new-libraries.needs = integration-tests test-tools
+define long.new-libraries.run
+rm -rf $(NEW_LIBRARIES)
+debian/build/fetch.sh $(NEW_LIBRARIES) sid $(ARCH) libsqlite3-0 libseccomp2 libcap2 libnl-3-200 zlib1g libgnutls30t64 \
+  libmicrohttpd12t64 libcurl3t64-gnutls libcurl4t64 libarchive13t64 libnghttp2-14 libyaml-0-2 libcrypt1
+Tests/Hosts/Packages/other-libraries.sh $(NEW_LIBRARIES)/usr/lib/$(MACHINE)-linux-gnu $(TEST_BUNDLE)
+endef

@@ -1,8 +1,17 @@
 #!/bin/bash
-# old-libraries.sh LIBRARIES BUNDLE...: runs the tests of what C libraries do on those of a folder, in a network namespace.
+# other-libraries.sh LIBRARIES BUNDLE...: runs the tests of what C libraries do on those of a folder, in a network namespace.
 # The tests that use libcurl run again with its OpenSSL flavour.
 set -euo pipefail
 libraries=$(realpath "$1")
+# Newer libraries need their own glibc and its loader. A folder that has those is laid over the host's, for this script alone.
+if [ -e "$libraries/libc.so.6" ] && [ -z "${LIBRARIES_LAID_OVER:-}" ]; then
+  # shellcheck disable=SC2016 # The inner shell expands them.
+  LIBRARIES_LAID_OVER=1 exec unshare --mount sh -ec 'mount -t overlay libraries -o "lowerdir=$0:$1" "$1"; shift; exec "$@"' \
+    "$libraries" "/usr/lib/$(uname -m)-linux-gnu" "$0" "$@"
+fi
+name=$1
+# Tasks and images are made of what is below /usr.
+[ -z "${LIBRARIES_LAID_OVER:-}" ] || libraries=/usr/lib/$(uname -m)-linux-gnu
 shift
 with_curl='^(HTTPTests|ArtifactTests|ImagesTests|CloudTests|LogForwardingTests)[.]|[.](TrustTests|ImageJobTests|ExecSessionTests)/'
 others='^(DigestsTests|StorageTests|GRPCTests|TLSTests|JWTTests|TransportTests|YAMLTests|ProxyTests)[.]|[.](HelloJobTests|APITests|JobLogsTests)/'
@@ -17,7 +26,7 @@ touch "$hidden/libcurl-gnutls.so.4"
 failed=0
 # run FLAVOUR LIBRARY_PATH FILTER BUNDLE
 run() {
-  echo "== $(basename "$4") on Debian 11's libraries, libcurl with $1"
+  echo "== $(basename "$4") on the libraries of $name, libcurl with $1"
   # shellcheck disable=SC2016 # The inner shell expands them.
   unshare --net sh -ec '
     ip link set lo up && ip link add eth0 type veth peer name eth0p && ip address add 10.99.0.1/24 dev eth0
