@@ -52,8 +52,7 @@ enum SecurityModuleChecks {
     if count == 0 { return .ok("apparmor", "AppArmor is on; tasks get no profile of their own") }
     return Finding(
       .note, "apparmor",
-      "AppArmor enforces \(count) profiles. Tasks get none of their own, but a program in a task gets the host's profile "
-        + "for its path",
+      "AppArmor enforces \(count) profiles. Outside containers, a task's program gets the host's profile for its path",
       fix:
         "if one fails with EACCES, look for apparmor=\"DENIED\" in `journalctl -k` and run `aa-disable` on that profile"
     )

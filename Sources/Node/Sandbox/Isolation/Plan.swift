@@ -198,7 +198,7 @@ public struct Plan: Sendable, Equatable {
     if sandbox.namespaces.contains(.mount) { steps.append(.mountPropagation(slave: sandbox.root == nil)) }
     guard sandbox.root != nil else { return steps }
     // An image's /proc and /sys depend on its options.
-    if sandbox.image != nil { return steps }
+    if sandbox.image != nil { return steps + [.image(.leaveHostProfiles)] }
     steps.append(.mountProc)
     steps += MaskedPath.all.filter { !$0.inSys }.map { .maskPath($0) }
     steps += MaskedPath.readOnlyInProc.map { .protectPath($0) }
@@ -357,6 +357,7 @@ public struct Plan: Sendable, Equatable {
   private static func stepsToEnter(_ sandbox: Sandbox, terminal: Bool) throws(SandboxError) -> [Step] {
     var steps: [Step] = [.signals, .cgroup] + Self.hostCgroups(of: sandbox)
     steps.append(.oomScore(sandbox.oomScoreAdjustment ?? 0))
+    if sandbox.image != nil { steps.append(.image(.leaveHostProfiles)) }
     // The user namespace comes with the identity: until then the host's privileges are needed.
     let namespaces = sandbox.networkNamespace == nil ? sandbox.namespaces : sandbox.namespaces.union(.network)
     if !namespaces.isEmpty { steps.append(.joinTask(namespaces, sandbox.userNamespace)) }

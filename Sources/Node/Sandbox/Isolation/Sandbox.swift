@@ -426,3 +426,9 @@ extension Sandbox {
     root != nil && image == nil && !namespaces.contains(.pid) && userNamespace == nil
   }
 }
+
+extension ResourceLimit {
+  /// The limit on open files of a task that sets none. `LimitNOFILE=infinity` can mean a billion, and MySQL, HAProxy and
+  /// RabbitMQ size tables by their limit or close every number below it.
+  public static func inheritedOpenFiles(ofHardLimit hard: UInt64) -> UInt64 { min(hard, 1 << 20) }
+}

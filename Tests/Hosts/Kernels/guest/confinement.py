@@ -19,6 +19,10 @@ READS = """
 /usr/bin/tac /etc/hostname | sed s/^/allowed=/
 /usr/bin/tac /etc/passwd >/dev/null 2>&1; echo denied=$?
 """
+READS_IN_IMAGE = """
+mkdir -p /usr/bin; rm -f /usr/bin/tac; cp /bin/busybox /usr/bin/tac; touch /etc/passwd
+/usr/bin/tac /etc/passwd >/dev/null 2>&1; echo denied=$?
+"""
 # Denials that do no harm: the agent compares instead of watching, the kernel tries CAP_SYS_ADMIN next, and a task keeps its domain.
 HARMLESS = re.compile(r"\{ (watch|checkpoint_restore|nnp_transition nosuid_transition) \}")
 
@@ -49,8 +53,9 @@ def selinux():
 
 
 def apparmor():
-    """A program in a task gets the host's profile for its path."""
+    """The host's programs keep their profiles in a task. An image's programs do not get them."""
     expect_facts(run("profile-of-host", task("exec", READS)), allowed="guest", denied="1")
+    expect_facts(run("profile-of-image", task("docker", READS_IN_IMAGE)), denied="0")
     run("profile-of-docker", task("docker", "true", config={"security_opt": ["apparmor=docker-default"]}))
     expect_refusal("apparmor=tour", "AppArmor")
 

@@ -78,6 +78,8 @@ public enum StepName: UInt8, Sendable, CaseIterable {
   case readOnlyRoot = 37
   /// Landlock.
   case landlock = 38
+  /// Leaving the host's AppArmor profiles.
+  case appArmor = 59
   /// Running a container, or a command in it, under gVisor.
   case runsc = 60
   /// execve(2).

@@ -2,6 +2,8 @@ import Linux
 
 /// A step of building a sandbox whose root is a container image.
 public enum ImageStep: Sendable, Equatable {
+  /// Keeps the host's AppArmor profiles from attaching to the image's programs.
+  case leaveHostProfiles
   /// Mounts the overlay of the layers, with its writable layer in a directory of the host.
   case root(layers: [String], directory: String)
   /// Mounts a /sys in which nothing is hidden.
@@ -33,6 +35,7 @@ public enum ImageStep: Sendable, Equatable {
 
   var name: StepName {
     switch self {
+    case .leaveHostProfiles: .appArmor
     case .root, .marker: .rootDirectory
     case .volumesOfUser: .mount
     case .wholeSys, .writableCgroups: .mountSys
@@ -101,6 +104,7 @@ extension Plan {
 extension Child {
   mutating func take(_ step: ImageStep) throws(SystemError) {
     switch step {
+    case .leaveHostProfiles: leaveHostProfiles()
     case .root(let layers, let directory): try mountImage(layers, in: directory)
     case .wholeSys(let isWritable):
       let attributes: MountAttributes = [.noSetuid, .noDevices, .noExecute]

@@ -34,9 +34,10 @@ public enum SupervisorProgram {
     }
     try hideProgramFile(&options)
     CurrentProcess.setUmask(0o022)
-    // Eight descriptors a task: as many as this host allows. A task's own limits are the job's.
-    let files = try CurrentProcess.limit(ResourceLimit.Resource.openFiles.rawValue)
-    try CurrentProcess.setLimit(ResourceLimit.Resource.openFiles.rawValue, soft: files.hard, hard: files.hard)
+    // Eight descriptors a task: as many as this host allows.
+    let resource: Int32 = ResourceLimit.Resource.openFiles.rawValue
+    let files: UInt64 = ResourceLimit.inheritedOpenFiles(ofHardLimit: try CurrentProcess.limit(resource).hard)
+    try CurrentProcess.setLimit(resource, soft: files, hard: files)
     // Whoever started us may ignore signals that tasks must not ignore.
     CurrentProcess.resetSignalDispositions()
     CurrentProcess.ignoreBrokenPipes()

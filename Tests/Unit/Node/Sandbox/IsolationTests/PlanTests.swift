@@ -12,6 +12,22 @@ import Testing
     return sandbox
   }
 
+  @Test func onlyContainersAndTheirCommandsLeaveTheHostsProfiles() throws {
+    #expect(try !Plan(sandbox).steps.contains(.image(.leaveHostProfiles)))
+
+    var container: Sandbox = sandbox
+    container.root?.entries = []
+    container.root?.image = ImageRoot(layers: ["/layer"])
+    let command = try Plan(running: Command("/bin/sh"), in: container, user: nil, terminal: false)
+    #expect(try Plan(container).beginning.steps.contains(.image(.leaveHostProfiles)))
+    #expect(command.steps.map(\.name).prefix { $0 != .joinTask }.contains(.appArmor))
+  }
+
+  @Test func tasksInheritNoMoreThanAMillionOpenFiles() {
+    #expect(ResourceLimit.inheritedOpenFiles(ofHardLimit: 1_073_741_816) == 1_048_576)
+    #expect(ResourceLimit.inheritedOpenFiles(ofHardLimit: 4096) == 4096)
+  }
+
   @Test func theOrderIsTheOneThatProtects() throws {
     let names = try Plan(sandbox).steps.map(\.name)
     func position(_ name: StepName) throws -> Int { try #require(names.firstIndex(of: name), "\(name)") }
