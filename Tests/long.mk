@@ -283,6 +283,6 @@ long.new-libraries.needs = integration-tests test-tools
 define long.new-libraries.run
 rm -rf $(NEW_LIBRARIES)
 debian/build/fetch.sh $(NEW_LIBRARIES) sid $(ARCH) libsqlite3-0 libseccomp2 libcap2 libnl-3-200 zlib1g libgnutls30t64 \
-  libmicrohttpd12t64 libcurl3t64-gnutls libcurl4t64 libarchive13t64 libnghttp2-14 libyaml-0-2 libcrypt1
+  libmicrohttpd12t64 libcurl3t64-gnutls libcurl4t64 libarchive13t64 libnghttp2-14 libyaml-0-2 libcrypt1 openssl
 Tests/Hosts/Packages/other-libraries.sh $(NEW_LIBRARIES)/usr/lib/$(MACHINE)-linux-gnu $(TEST_BUNDLE)
 endef

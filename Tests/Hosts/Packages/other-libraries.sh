@@ -4,10 +4,13 @@
 set -euo pipefail
 libraries=$(realpath "$1")
 # Newer libraries need their own glibc and its loader. A folder that has those is laid over the host's, for this script alone.
+# So is the openssl that came with it: the host's crashes on a newer libcrypto.
 if [ -e "$libraries/libc.so.6" ] && [ -z "${LIBRARIES_LAID_OVER:-}" ]; then
   # shellcheck disable=SC2016 # The inner shell expands them.
-  LIBRARIES_LAID_OVER=1 exec unshare --mount sh -ec 'mount -t overlay libraries -o "lowerdir=$0:$1" "$1"; shift; exec "$@"' \
-    "$libraries" "/usr/lib/$(uname -m)-linux-gnu" "$0" "$@"
+  LIBRARIES_LAID_OVER=1 exec unshare --mount sh -ec '
+    mount --bind "$0/../../bin/openssl" /usr/bin/openssl
+    mount -t overlay libraries -o "lowerdir=$0:$1" "$1"
+    shift && exec "$@"' "$libraries" "/usr/lib/$(uname -m)-linux-gnu" "$0" "$@"
 fi
 name=$1
 # Tasks and images are made of what is below /usr.
