@@ -25,12 +25,12 @@ struct DigitTable: Sendable {
 
   /// Takes an array, as `decode` does: a loop over any collection is not specialised for callers in other modules.
   func encode(_ bytes: [UInt8], padded: Bool) -> [UInt8] {
-    var out: [UInt8] = []
-    out.reserveCapacity((bytes.count * 8 + bits - 1) / bits + group)
+    let triples = bits == 6 ? bytes.count / 3 : 0
+    var out = encode(triples: triples, of: bytes.span, capacity: (bytes.count * 8 + bits - 1) / bits + group)
     var buffer: UInt32 = 0
     var filled = 0
     let mask = UInt32(1 << bits - 1)
-    for byte in bytes {
+    for byte in bytes[(triples * 3)...] {
       buffer = buffer << 8 | UInt32(byte)
       filled += 8
       while filled >= bits {
@@ -43,15 +43,48 @@ struct DigitTable: Sendable {
     return out
   }
 
+  /// Logs and sessions travel in base 64, so its whole groups go three bytes at a time, and only the rest bit by bit.
+  private func encode(triples: Int, of bytes: Span<UInt8>, capacity: Int) -> [UInt8] {
+    precondition(triples * 4 <= capacity, "the digits do not fit")
+    return [UInt8](unsafeUninitializedCapacity: capacity) { out, count in
+      let digits = digits.span
+      for triple in 0..<triples {
+        let word = Int(bytes[triple &* 3]) << 16 | Int(bytes[triple &* 3 &+ 1]) << 8 | Int(bytes[triple &* 3 &+ 2])
+        for place in 0..<4 { out[triple &* 4 &+ place] = digits[word &>> (18 &- 6 &* place) & 63] }
+      }
+      count = triples * 4
+    }
+  }
+
+  /// The bytes of the whole groups of base 64 that come before the first byte that is no digit.
+  private func decodeLeadingGroups(of text: Span<UInt8>) -> [UInt8] {
+    [UInt8](unsafeUninitializedCapacity: text.count * bits / 8) { out, count in
+      let values = values.span
+      var groups = 0
+      while bits == 6, groups < text.count / 4 {
+        var word = 0
+        var highBits: UInt8 = 0
+        for place in 0..<4 {
+          let value = values[Int(text[groups &* 4 &+ place])]
+          word = word << 6 | Int(value)
+          highBits |= value
+        }
+        guard highBits < 64 else { break }
+        for place in 0..<3 { out[groups &* 3 &+ place] = UInt8(truncatingIfNeeded: word &>> (16 &- 8 &* place)) }
+        groups &+= 1
+      }
+      count = groups * 3
+    }
+  }
+
   func decode(_ text: [UInt8], padded: Bool) throws(IllegalDigit) -> [UInt8] {
-    var out: [UInt8] = []
-    out.reserveCapacity(text.count * bits / 8)
+    var out = decodeLeadingGroups(of: text.span)
     var buffer: UInt32 = 0
     var filled = 0
-    var count = 0
+    var count = out.count / 3 * 4
     var padding = 0
-    var offset = -1
-    for byte in text {
+    var offset = count - 1
+    for byte in text[count...] {
       offset += 1
       if byte == 0x0A || byte == 0x0D { continue }
       if padding > 0 {

@@ -22,7 +22,7 @@ public struct Blob: FieldValue, Hashable {
   /// Whether it is `zeroValue`, which the binary format leaves out.
   public var isZero: Bool { bytes.isEmpty }
   /// Writes the bytes in Base64.
-  public func write(to writer: inout JSONWriter) { writer.write(base64) }
+  public func write(to writer: inout JSONWriter) { writer.write(plain: Base64.encode(bytes)) }
   /// Reads text in Base64.
   public mutating func read(from reader: inout JSONReader, at index: Int) {
     if reader.isNull(at: index) { return }

@@ -27,7 +27,7 @@ extension Optional: FieldValue where Wrapped: FieldValue {
     self = value
   }
   /// As the structural diff compares and shows it.
-  public var tree: FieldTree { self.map(\.tree) ?? .null }
+  public var tree: FieldTree { self?.tree ?? .null }
 }
 
 extension Array: FieldValue where Element: FieldValue {
@@ -93,8 +93,8 @@ extension Array: FieldValue where Element: FieldValue {
     value.read(from: &reader)
     append(value)
   }
-  /// As the structural diff compares and shows it.
-  public var tree: FieldTree { .list(map(\.tree)) }
+  /// As the structural diff compares and shows it. A key path would be built anew at each call of generic code.
+  public var tree: FieldTree { .list(map { $0.tree }) }
 }
 
 extension Dictionary: FieldValue where Key == String, Value: FieldValue {

@@ -51,5 +51,5 @@ public struct Indirect<Value: FieldValue>: FieldValue {
   }
 
   /// As the structural diff compares and shows it.
-  public var tree: FieldTree { storage.map(\.value.tree) ?? .null }
+  public var tree: FieldTree { storage?.value.tree ?? .null }
 }

@@ -12,6 +12,16 @@ public enum JSON {
     String(decoding: encode(value, pretty: pretty), as: UTF8.self)
   }
 
+  /// Returns a JSON text as `text(_:pretty:)` would write its value, without building that value.
+  /// - Throws: `CodecError` for text that is no JSON.
+  public static func indented(_ bytes: [UInt8]) throws(CodecError) -> String {
+    var reader = JSONReader(try JSONDocument(bytes))
+    var writer = JSONWriter(pretty: true)
+    reader.copy(at: 0, to: &writer)
+    if let error = reader.error { throw error }
+    return String(decoding: writer.bytes(), as: UTF8.self)
+  }
+
   /// Reads one value; nothing but white space may follow it. Keys that the type does not name are passed over.
   /// - Throws: `CodecError` for text that is no JSON, more than `JSONDocument.maximumDepth` levels, or a value of another
   ///   kind than the field takes; the error names the field.
@@ -42,5 +52,39 @@ public enum JSON {
   /// Reads a whole text; anything behind the value but white space is an error.
   public static func decode<T: FieldValue>(_ type: T.Type, from text: String) throws(CodecError) -> T {
     try decode(type, from: Array(text.utf8))
+  }
+}
+
+extension JSONReader {
+  fileprivate mutating func copy(at index: Int, to writer: inout JSONWriter) {
+    let entry = document.entries[index]
+    var part = index + 1
+    switch entry.kind {
+    case .array:
+      writer.beginArray()
+      while part < entry.next {
+        writer.separate()
+        copy(at: part, to: &writer)
+        part = Int(document.entries[part].next)
+      }
+      writer.endArray()
+    case .object:
+      writer.beginObject()
+      while part < entry.next {
+        writer.separate()
+        copy(at: part, to: &writer)
+        writer.endKey()
+        copy(at: part + 1, to: &writer)
+        part = Int(document.entries[part + 1].next)
+      }
+      writer.endObject()
+    case .string where !entry.flag:
+      let bytes = document.bytes
+      writer.write(utf8: bytes.span.extracting(Int(entry.start)..<Int(entry.end)))
+    default:
+      var scalar = JSONValue.null
+      scalar.read(from: &self, at: index)
+      scalar.write(to: &writer)
+    }
   }
 }

@@ -19,6 +19,7 @@ public struct JSONReader: FieldVisitor, Sendable {
   var collectionBytes: Int = 0
   /// The object whose members `field` looks up.
   private var object = 0
+  private var keys = KeySummary()
   private let collectUnknown: Bool
   /// The values of the current object that a field has taken, and the way to it; kept only to report unknown keys.
   private var taken: Set<Int> = []
@@ -49,17 +50,57 @@ public struct JSONReader: FieldVisitor, Sendable {
 
   /// The value of the last member of the current object with this name, letters compared without regard to case.
   private mutating func member(_ name: StaticString) -> Int? {
+    let bit = name.withUTF8Buffer { KeySummary.bit(of: $0.span) }
+    guard keys.present & bit != 0 else { return nil }
+
+    // Most texts have their keys in the order of the field list. A key that may occur again needs the whole search.
     let end = Int(document.entries[object].next)
-    var index = object + 1
+    let isNext = keys.repeated & bit == 0 && keys.next < end && matches(keys.next, name)
+    var index = isNext ? keys.next : object + 1
     var result: Int? = nil
     while index < end {
-      if matches(index, name) {
+      let following = Int(document.entries[index + 1].next)
+      if isNext || matches(index, name) {
         result = index + 1
+        keys.next = following
         if collectUnknown { taken.insert(index) }
+        if isNext { break }
       }
-      index = Int(document.entries[index + 1].next)
+      index = following
     }
     return result
+  }
+
+  /// Spares most fields a search through all keys of an object. Each key sets one bit, the same in either case of its letters.
+  struct KeySummary {
+    var present: UInt128 = 0
+    /// The bits that more than one key has set.
+    var repeated: UInt128 = 0
+    /// The key behind the one that was last taken.
+    var next: Int = 0
+
+    init() {}
+
+    init(ofObject object: Int, in document: borrowing JSONDocument) {
+      next = object + 1
+      let bytes = document.bytes
+      var key = next
+      while key < document.entries[object].next {
+        let entry = document.entries[key]
+        // A key with escapes may spell any name.
+        let bits = entry.flag ? .max : Self.bit(of: bytes.span.extracting(Int(entry.start)..<Int(entry.end)))
+        repeated |= present & bits
+        present |= bits
+        key = Int(document.entries[key + 1].next)
+      }
+    }
+
+    static func bit(of name: Span<UInt8>) -> UInt128 {
+      guard !name.isEmpty else { return 1 }
+      let first = Int(name[0] | 0x20)
+      let last = Int(name[name.count - 1] | 0x20)
+      return 1 &<< UInt128(truncatingIfNeeded: name.count &* 29 &+ first &* 11 &+ last)
+    }
   }
 
   private func matches(_ key: Int, _ name: StaticString) -> Bool {
@@ -90,8 +131,9 @@ public struct JSONReader: FieldVisitor, Sendable {
       fail(at: index, expected: expected)
       return nil
     }
-    let outer = Outer(object: object, taken: taken)
+    let outer = Outer(object: object, keys: keys, taken: taken)
     object = index
+    keys = KeySummary(ofObject: index, in: document)
     taken = []
     return outer
   }
@@ -104,12 +146,14 @@ public struct JSONReader: FieldVisitor, Sendable {
       }
     }
     object = outer.object
+    keys = outer.keys
     taken = outer.taken
   }
 
   /// What `beginRecord` put aside.
   public struct Outer {
     var object: Int
+    var keys: KeySummary
     var taken: Set<Int>
   }
 

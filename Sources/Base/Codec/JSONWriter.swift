@@ -56,6 +56,11 @@ public struct JSONWriter: FieldVisitor, Sendable {
   public mutating func key(_ name: String) {
     separate()
     write(name)
+    endKey()
+  }
+
+  /// What stands between a key and its value.
+  mutating func endKey() {
     text.append(0x3A)
     if pretty { text.append(0x20) }
   }
@@ -152,7 +157,14 @@ public struct JSONWriter: FieldVisitor, Sendable {
     if value.utf8.withContiguousStorageIfAvailable({ write(utf8: $0.span) }) == nil { write(utf8: value.utf8Span.span) }
   }
 
-  private mutating func write(utf8 bytes: Span<UInt8>) {
+  /// A text in quotes. The caller knows that nothing in it needs an escape.
+  mutating func write(plain bytes: borrowing [UInt8]) {
+    text.append(0x22)
+    text.append(bytes.span)
+    text.append(0x22)
+  }
+
+  mutating func write(utf8 bytes: Span<UInt8>) {
     if text.append(shortAndPlain: bytes) { return }
     text.append(0x22)
     escape(bytes)

@@ -63,18 +63,27 @@ public struct StructuralDiff: Sendable {
     _ name: String, _ old: FieldTree?, _ new: FieldTree?, contextual: Bool, skipping: Set<String> = []
   ) -> ObjectChange {
     var change = ObjectChange(kind: .none, name: name)
-    var options: [String: FieldOptions] = [:]
-    var names: [String] = []
-    for member in members(new) + members(old) where options.updateValue(member.options, forKey: member.name) == nil {
-      names.append(member.name)
+    func compare(_ member: FieldTree.Member, from old: FieldTree, to new: FieldTree) {
+      if member.options.contains(.diffIgnore) || skipping.contains(member.name) { return }
+      compareMember(member.name, member.options, old, new, contextual, &change)
     }
-    for name in names where !skipping.contains(name) {
-      let fieldOptions = options[name] ?? []
-      if fieldOptions.contains(.diffIgnore) { continue }
-      compareMember(name, fieldOptions, old?[name] ?? .null, new?[name] ?? .null, contextual, &change)
+
+    let before = members(old)
+    let after = members(new)
+    for (place, member) in after.enumerated() {
+      compare(member, from: find(member.name, in: before, likelyAt: place) ?? .null, to: member.tree)
+    }
+    for (place, member) in before.enumerated() where find(member.name, in: after, likelyAt: place) == nil {
+      compare(member, from: member.tree, to: .null)
     }
     finish(&change, old == nil, new == nil)
     return change
+  }
+
+  /// Two records of one type have their members in the same places.
+  private func find(_ name: String, in members: [FieldTree.Member], likelyAt place: Int) -> FieldTree? {
+    if place < members.count, members[place].name == name { return members[place].tree }
+    return members.first { $0.name == name }?.tree
   }
 
   private func members(_ tree: FieldTree?) -> [FieldTree.Member] {
@@ -100,9 +109,11 @@ public struct StructuralDiff: Sendable {
     _ name: String, _ options: FieldOptions, _ old: FieldTree, _ new: FieldTree, _ contextual: Bool,
     _ change: inout ObjectChange
   ) {
+    if !contextual, old == new { return }
     switch (old, new) {
     case (.null, .null): return
     case (.record, _), (_, .record):
+      if old == new { return }
       let object = compare(
         objectName(name), old == .null ? nil : old, new == .null ? nil : new, contextual: true)
       if object.kind != .none { change.objects.append(object) }

@@ -8,6 +8,9 @@ package struct Glob: Sendable, Equatable {
   /// The number of bytes that are not `*`. Of the globs that match a name, the one with the most is the closest.
   package var literalCount: Int { pattern.count { $0 != Self.star } }
 
+  /// The bytes that every match begins with.
+  package var literalPrefix: ArraySlice<UInt8> { pattern.prefix { $0 != Self.star } }
+
   package func matches(_ text: String) -> Bool {
     let bytes: String.UTF8View = text.utf8
     var (place, position): (Int, String.Index) = (0, bytes.startIndex)

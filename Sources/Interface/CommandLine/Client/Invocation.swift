@@ -108,7 +108,11 @@ struct Invocation: Sendable {
 
   /// Prints the API's answer as -json or -t ask. Returns false when neither was given.
   func printedRaw(_ bytes: @autoclosure () throws -> [UInt8]) throws -> Bool {
-    try printedRaw(value: try JSON.decode(JSONValue.self, from: try bytes()))
+    guard has("json"), parsed.value("t") == nil else {
+      return try printedRaw(value: try JSON.decode(JSONValue.self, from: try bytes()))
+    }
+    terminal.print(Printed(lines: try JSON.indented(try bytes())))
+    return true
   }
 
   /// The API's answer, for the command to print in its own way; nil when it has been printed as -json or -t ask.

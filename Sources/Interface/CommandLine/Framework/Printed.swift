@@ -63,17 +63,28 @@ struct Printed: Sendable, Equatable, ExpressibleByStringInterpolation {
   }
 
   /// Writes harmful characters as JSON does: `\n`, `\u001b`.
-  /// - Parameter keeps: sees every character, in order.
+  /// - Parameter keeps: sees every quotation mark and every harmful character, in order.
   private static func escaped(_ text: String, keeps: (Unicode.Scalar) -> Bool) -> String {
-    guard text.utf8.contains(where: { $0 >= 0x7F || $0 < 0x20 }) else { return text }
-    var result: String = ""
-    for scalar in text.unicodeScalars {
-      if keeps(scalar) || !isHarmful(scalar) {
-        result.unicodeScalars.append(scalar)
-      } else {
-        result += scalar == "\n" ? "\\n" : "\\u" + String(scalar.value + 0x10000, radix: 16).dropFirst()
-      }
+    let bytes = text.utf8Span.span
+    let scalars = text.unicodeScalars
+    var result = ""
+    var copied = text.startIndex
+
+    for offset in bytes.indices {
+      // Printable ASCII is harmless, and a byte that begins with the bits 10 only continues a character.
+      let byte = bytes[offset]
+      guard byte < 0x20 || byte == 0x22 || byte == 0x7F || byte >= 0xC0 else { continue }
+
+      let index = text.utf8.index(text.startIndex, offsetBy: offset)
+      let scalar = byte < 0x80 ? Unicode.Scalar(byte) : scalars[index]
+      if keeps(scalar) || !isHarmful(scalar) { continue }
+      result.unicodeScalars.append(contentsOf: scalars[copied..<index])
+      result += scalar == "\n" ? "\\n" : "\\u" + String(scalar.value + 0x10000, radix: 16).dropFirst()
+      copied = scalars.index(after: index)
     }
+
+    if result.isEmpty { return text }
+    result.unicodeScalars.append(contentsOf: scalars[copied...])
     return result
   }
 }

@@ -8,12 +8,13 @@ extension JobDiff {
   ///   - new: nil for a job that goes.
   public init(from old: Job?, to new: Job?) {
     self.init()
-    let diff = StructuralDiff(objectName: JobDiff.objectName)
-    let change = diff.compare("Job", old?.tree, new?.tree, contextual: false, skipping: ["TaskGroups"])
+    let change = JobDiff.compare("Job", old, new, skipping: ["TaskGroups"]) { $0.taskGroups = [] }
     id = new?.id ?? old?.id ?? ""
     fields = change.fields.map(FieldDiff.init)
     objects = change.objects.map(ObjectDiff.init)
-    taskGroups = pairs(old?.taskGroups ?? [], new?.taskGroups ?? [], \.name).map { TaskGroupDiff(from: $0, to: $1) }
+    taskGroups = pairs(old?.taskGroups ?? [], new?.taskGroups ?? [], { $0.name }).map {
+      TaskGroupDiff(from: $0, to: $1)
+    }
     type = DiffType(change.kind)
     if type == .none && taskGroups.contains(where: { $0.type != .none }) { type = .edited }
   }
@@ -48,14 +49,28 @@ extension JobDiff {
 
   @Sendable private static func objectName(_ field: String) -> String { objectNames[field] ?? field }
 
-  fileprivate static var groupsAndTasks: StructuralDiff { StructuralDiff(objectName: objectName) }
+  /// - Parameter dropParts: removes what has a diff of its own, so that no tree is built for it here.
+  fileprivate static func compare<Part: Record>(
+    _ name: String, _ old: Part?, _ new: Part?, skipping: Set<String>, dropParts: (inout Part) -> Void = { _ in }
+  ) -> ObjectChange {
+    func trimmed(_ part: Part) -> Part {
+      var part = part
+      dropParts(&part)
+      return part
+    }
+    let diff = StructuralDiff(objectName: objectName)
+    let before = old.map(trimmed)
+    let after = new.map(trimmed)
+    if before == after { return diff.compare(name, nil, nil, contextual: false) }
+    return diff.compare(name, before?.tree, after?.tree, contextual: false, skipping: skipping)
+  }
 }
 
 /// Elements of two lists paired by key, in the order of the keys.
-private func pairs<T>(_ old: [T], _ new: [T], _ key: KeyPath<T, String>) -> [(T?, T?)] {
-  Set((old + new).map { $0[keyPath: key] }).sorted().map { name in
-    (old.first { $0[keyPath: key] == name }, new.first { $0[keyPath: key] == name })
-  }
+private func pairs<T>(_ old: [T], _ new: [T], _ key: (T) -> String) -> [(T?, T?)] {
+  let before = Dictionary(old.map { (key($0), $0) }) { first, _ in first }
+  let after = Dictionary(new.map { (key($0), $0) }) { first, _ in first }
+  return Set(before.keys).union(after.keys).sorted().map { (before[$0], after[$0]) }
 }
 
 extension DiffType {
@@ -97,12 +112,11 @@ extension TaskGroupDiff {
   ///   - new: nil for a group that goes.
   public init(from old: TaskGroup?, to new: TaskGroup?) {
     self.init()
-    let diff = JobDiff.groupsAndTasks
-    let change = diff.compare("Group", old?.tree, new?.tree, contextual: false, skipping: ["Name", "Tasks"])
+    let change = JobDiff.compare("Group", old, new, skipping: ["Name", "Tasks"]) { $0.tasks = [] }
     name = new?.name ?? old?.name ?? ""
     fields = change.fields.map(FieldDiff.init)
     objects = change.objects.map(ObjectDiff.init)
-    tasks = pairs(old?.tasks ?? [], new?.tasks ?? [], \.name).map { TaskDiff(from: $0, to: $1) }
+    tasks = pairs(old?.tasks ?? [], new?.tasks ?? [], { $0.name }).map { TaskDiff(from: $0, to: $1) }
     type = DiffType(change.kind)
     if type == .none && tasks.contains(where: { $0.type != .none }) { type = .edited }
   }
@@ -134,8 +148,7 @@ extension TaskDiff {
   ///   - new: nil for a task that goes.
   public init(from old: JobTask?, to new: JobTask?) {
     self.init()
-    let diff = JobDiff.groupsAndTasks
-    let change = diff.compare("Task", old?.tree, new?.tree, contextual: false, skipping: ["Name"])
+    let change = JobDiff.compare("Task", old, new, skipping: ["Name"])
     type = DiffType(change.kind)
     name = new?.name ?? old?.name ?? ""
     fields = change.fields.map(FieldDiff.init)
