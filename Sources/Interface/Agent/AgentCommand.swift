@@ -91,7 +91,7 @@ public enum AgentCommand {
     if arguments.count == 3, arguments[0] == StandbyProcess.argument {
       return StandbyProcess.run(cgroup: arguments[1], runtimeDirectory: arguments[2])
     }
-    return arguments.first == ParserProcess.argument ? ParserProcess.run(arguments: arguments) : nil
+    return arguments.first == ParserProcess.argument ? ParserProcess.run() : nil
   }
 
   /// Each client, connection and followed log takes a descriptor, and the usual soft limit is 1,024.

@@ -53,6 +53,22 @@ import Testing
     }
   }
 
+  @Test func aParserThatWaitsEndsByItselfAndIsReplacedIfItIsKilled() async throws {
+    try await Scratch.with { scratch in
+      let agent = try Agent(scratch, .server)
+      try await agent.start()
+      let parser = try await eventually("a parser is kept") {
+        try #require(try await parse("job \"a\" {}", on: agent).json["ID"] == "a")
+        return try parsers(of: agent).first
+      }
+      kill(parser.pid, SIGKILL)
+      try await until("it is a zombie") { HostProcess.text("/proc/\(parser.pid)/status").contains("zombie") }
+
+      #expect(try await parse("job \"b\" {}", on: agent).json["ID"] == "b")
+      try await until("no parser is left", within: 60) { try parsers(of: agent).isEmpty }
+    }
+  }
+
   @Test func theParserIsKilledWhenTheCallerLeaves() async throws {
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .server)
