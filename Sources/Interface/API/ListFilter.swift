@@ -1,6 +1,8 @@
 internal import Codec
 internal import FilterExpression
 internal import HTTP
+internal import Model
+internal import State
 
 /// A request's `filter`, with one budget of time for all the records that it is applied to.
 struct ListFilter {
@@ -18,6 +20,12 @@ struct ListFilter {
     expression = try APIError.wrapping("the query's filter") { try FilterExpression(text) }
   }
 
+  /// Returns what this filter looks at for each allocation.
+  var allocationRecord: (StoredAllocation) -> FilteredAllocation {
+    let needsWhole = expression?.fields.isSubset(of: FilteredAllocation.fieldsOfStub) == false
+    return { FilteredAllocation(stored: $0, needsWhole: needsWhole) }
+  }
+
   /// - Throws: also when the budget is used up or the caller has left.
   func selects<R: Record>(_ record: @autoclosure () -> R) throws(APIError) -> Bool {
     guard let expression else { return true }
@@ -28,5 +36,31 @@ struct ListFilter {
       )
     }
     return try APIError.wrapping("the query's filter") { try expression.selects(record()) }
+  }
+}
+
+/// An allocation as a filter sees it. It is expanded, with its job and resources, only for a filter that needs more than its stub.
+struct FilteredAllocation: Record {
+  /// The fields that are the same in `AllocationListStub` and `Allocation`.
+  static let fieldsOfStub: Set<String> = [
+    "ID", "EvalID", "Name", "Namespace", "NodeID", "NodeName", "JobID", "TaskGroup", "DesiredStatus",
+    "DesiredDescription", "ClientStatus", "ClientDescription", "TaskStates", "DeploymentStatus", "NextAllocation",
+    "CreateIndex", "ModifyIndex", "CreateTime", "ModifyTime",
+  ]
+
+  var stored: StoredAllocation?
+  var needsWhole: Bool = true
+
+  static func == (left: Self, right: Self) -> Bool { left.stored?.id == right.stored?.id }
+
+  mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    guard let stored else { return }
+    if needsWhole {
+      var whole = stored.allocation(includingJob: true)
+      whole.visit(&v)
+    } else {
+      var stub = AllocationListStub(of: stored)
+      stub.visit(&v)
+    }
   }
 }

@@ -21,6 +21,18 @@ public struct FilterExpression: Sendable {
   public func selects<R: Record>(_ record: R) throws(FilterError) -> Bool {
     try Evaluation(record: record).result(of: root)
   }
+
+  /// The first part of every selector: the filter looks at no other field of a record.
+  public var fields: Set<String> { Self.fields(of: root) }
+
+  private static func fields(of node: FilterNode) -> Set<String> {
+    switch node {
+    case .not(let inner): fields(of: inner)
+    case .and(let left, let right), .or(let left, let right): fields(of: left).union(fields(of: right))
+    case .match(let match): [match.selector.path[0]]
+    case .quantified(_, let selector, _, _, let body): fields(of: body).union([selector.path[0]])
+    }
+  }
 }
 
 /// What a selector leads to.
@@ -112,8 +124,11 @@ private struct Evaluation {
       var finder = FieldFinder(name: name)
       finder.look(into: record)
       guard let found = finder.found else {
+        finder.names = []
+        finder.look(into: record)
         throw FilterError(
-          "there is no field \"\(name)\" (of \"\(selector)\"); there are \(finder.names.joined(separator: ", "))")
+          "there is no field \"\(name)\" (of \"\(selector)\"); there are \((finder.names ?? []).joined(separator: ", "))"
+        )
       }
       return found
     case .value(.object(let object)): return object[name].map { .value($0) } ?? .absent
@@ -211,7 +226,8 @@ private struct Evaluation {
 private struct FieldFinder: FieldVisitor {
   let name: String
   var found: Datum?
-  var names: [String] = []
+  /// The fields that were passed, if this is not nil. Only an error needs them.
+  var names: [String]?
 
   init(name: String) { self.name = name }
 
@@ -222,11 +238,15 @@ private struct FieldFinder: FieldVisitor {
 
   mutating func field<T: FieldValue>(_ tag: Int, _ name: StaticString, _ value: inout T, _ options: FieldOptions) {
     if found != nil || options.contains(.binaryOnly) { return }
-    guard name.withUTF8Buffer({ $0.elementsEqual(self.name.utf8) }) else {
-      names.append(name.description)
+    let isWanted =
+      name.utf8CodeUnitCount == self.name.utf8.count && name.withUTF8Buffer { $0.elementsEqual(self.name.utf8) }
+    guard isWanted else {
+      names?.append(name.description)
       return
     }
-    if let record = value as? any Record {
+    if T.self == String.self, let text = value as? String {
+      found = .value(.string(text))
+    } else if let record = value as? any Record {
       found = .record(record)
     } else {
       // What the codec wrote is JSON; there is nothing in it to refuse.

@@ -13,7 +13,8 @@ let allocationRoutes: [Route] = [
     let withStates = request.query["task_states"] == nil ? true : try request.flag("task_states")
     return try request.chronologicalPage(
       of: state.allocations, order: state.allocationsByCreation, index: index,
-      where: { request.includes($0.jobKey.namespace) }, record: { $0.allocation(includingJob: true) },
+      where: { request.includes($0.jobKey.namespace) },
+      record: try ListFilter(request.query["filter"]).allocationRecord,
       show: { AllocationListStub(of: $0, withResources: withResources, withStates: withStates) })
   }.measured("alloc.list", "alloc.list").filtered().inline { _, state in state.allocations.count },
   Route([.get], "/v1/allocation/:id", .server, .allocation(.readJob)) { request, context in

@@ -262,7 +262,8 @@ private let jobAllocations: @Sendable (APIRequest, APIContext) async throws -> H
   let createIndex = state.job(key)?.spec.value.createIndex
   let all = try request.flag("all")
   let allocations = state.allocations(ofJob: key).map(\.value).filter { all || $0.job.value.createIndex == createIndex }
-  let stubs = try request.selected(allocations) { $0.allocation(includingJob: true) }.map { AllocationListStub(of: $0) }
+  let record = try ListFilter(request.query["filter"]).allocationRecord
+  let stubs = try request.selected(allocations, by: record).map { AllocationListStub(of: $0) }
   return try request.json(stubs, headers: request.indexHeaders(index))
 }
 

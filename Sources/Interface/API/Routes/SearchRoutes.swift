@@ -154,15 +154,14 @@ private func fuzzySearch(
 private func fuzzyMatches(_ request: APIRequest, _ context: String, _ text: String, _ state: StateReader)
   -> [FuzzyMatch]
 {
-  let needle = text.lowercased()
-  var found: [(place: Int, match: FuzzyMatch)] = []
-  func add(_ id: String, _ scope: [String]) {
-    let name = id.lowercased()
-    guard let range = name.firstRange(of: needle) else { return }
+  let needle = Array(text.lowercased().utf8)
+  var found: [(place: Int, length: Int, match: FuzzyMatch)] = []
+  func add(_ id: String, _ scope: @autoclosure () -> [String]) {
+    guard let place = place(of: needle, in: id) else { return }
     var match = FuzzyMatch()
     match.id = id
-    match.scope = scope
-    found.append((name.distance(from: name.startIndex, to: range.lowerBound), match))
+    match.scope = scope()
+    found.append((place, id.count, match))
   }
   let jobs = state.jobs.lazy.filter { request.includes($0.0.namespace) }
   switch context {
@@ -189,8 +188,10 @@ private func fuzzyMatches(_ request: APIRequest, _ context: String, _ text: Stri
     }
   case "nodes": for (id, node) in state.nodes { add(node.value.name, [id.description]) }
   case "allocs":
-    for (id, allocation) in state.allocations where request.includes(allocation.value.jobKey.namespace) {
-      add(allocation.value.name, [allocation.value.jobKey.namespace, id.description])
+    // The name is looked at first: it rules out more rows than the caller's rights do, and at less cost.
+    for (id, allocation) in state.allocations where place(of: needle, in: allocation.value.name) != nil {
+      let namespace = allocation.value.jobKey.namespace
+      if request.includes(namespace) { add(allocation.value.name, [namespace, id.description]) }
     }
   case "evals": for id in ids(text, state.evaluations, { request.includes($0.value.namespace) }) { add(id, []) }
   case "deployment": for id in ids(text, state.deployments, { request.includes($0.value.namespace) }) { add(id, []) }
@@ -202,7 +203,23 @@ private func fuzzyMatches(_ request: APIRequest, _ context: String, _ text: Stri
   default: for name in nodePools(request, state) { add(name, []) }
   }
   return found.enumerated().sorted { left, right in
-    (left.element.place, left.element.match.id.count, left.offset)
-      < (right.element.place, right.element.match.id.count, right.offset)
+    (left.element.place, left.element.length, left.offset)
+      < (right.element.place, right.element.length, right.offset)
   }.map(\.element.match)
+}
+
+/// Returns the offset in bytes at which a name contains a text, whatever the name's case.
+/// - Parameter needle: in lower case.
+private func place(of needle: [UInt8], in name: String) -> Int? {
+  // Only a name with other letters than ASCII's needs a copy in lower case.
+  let searched = name.utf8Span.isKnownASCII ? name : name.lowercased()
+  let bytes = searched.utf8Span.span
+  func lowered(_ byte: UInt8) -> UInt8 { (0x41...0x5A).contains(byte) ? byte | 0x20 : byte }
+
+  for start in 0..<max(bytes.count - needle.count + 1, 0) {
+    var matched = 0
+    while matched < needle.count, lowered(bytes[start + matched]) == needle[matched] { matched += 1 }
+    if matched == needle.count { return start }
+  }
+  return nil
 }
