@@ -10,13 +10,61 @@ struct ListedNames: Equatable {
   let isConfined: Bool
 }
 
+/// The `ListedNames` of all namespaces. Finding who lists a name costs its length, however many namespaces there are.
+struct ListedNameIndex: Equatable {
+  private var byNamespace: [String: ListedNames] = [:]
+  /// The globs of each namespace, under the hash of their bytes before the first `*`.
+  private var byPrefix: [UInt64: [String: [Glob]]] = [:]
+
+  static func == (left: Self, right: Self) -> Bool { left.byNamespace == right.byNamespace }
+
+  var isEmpty: Bool { byNamespace.isEmpty }
+
+  subscript(namespace: String) -> ListedNames? {
+    get { byNamespace[namespace] }
+    set {
+      for hash in (byNamespace[namespace]?.globs ?? []).map(Self.hash) {
+        byPrefix[hash]?[namespace] = nil
+        if byPrefix[hash]?.isEmpty == true { byPrefix[hash] = nil }
+      }
+      for glob in newValue?.globs ?? [] {
+        byPrefix[Self.hash(of: glob), default: [:]][namespace, default: []].append(glob)
+      }
+      byNamespace[namespace] = newValue
+    }
+  }
+
+  /// - Parameter name: in lower case.
+  func namespaces(listing name: String) -> Set<String> {
+    var found: Set<String> = []
+    func collect(_ hash: UInt64) {
+      for (namespace, globs) in byPrefix[hash] ?? [:] where globs.contains(where: { $0.matches(name) }) {
+        found.insert(namespace)
+      }
+    }
+
+    var hash: UInt64 = 0
+    collect(hash)
+    for byte in name.utf8 {
+      hash = Self.extend(hash, by: byte)
+      collect(hash)
+    }
+    return found
+  }
+
+  private static func hash(of glob: Glob) -> UInt64 { glob.literalPrefix.reduce(0, extend) }
+
+  /// A collision only costs a needless match.
+  private static func extend(_ hash: UInt64, by byte: UInt8) -> UInt64 { hash &* 257 &+ UInt64(byte) }
+}
+
 extension StateReader {
   /// Whether any name is closed to any namespace.
   public var hasListedNames: Bool { !listedNames.isEmpty }
 
   /// The namespaces that have a name in their `service_names`.
   public func namespaces(listing name: String) -> [String] {
-    listedNames.filter { $0.value.globs.contains { $0.matches(name.lowercased()) } }.keys.sorted()
+    listedNames.isEmpty ? [] : listedNames.namespaces(listing: name.lowercased()).sorted()
   }
 
   /// Whether only other namespaces list a name. A confined one must list a name of the agents to use it.

@@ -57,7 +57,7 @@ public struct State: Sendable {
   public mutating func apply(_ entry: LogEntry, index: UInt64, time: Timestamp) -> Result<Changes, StateError> {
     precondition(index > reader.index, "entry \(index) applied after \(reader.index)")
     let before = (index: reader.index, time: reader.time)
-    let listed: [String: ListedNames] = reader.listedNames
+    let listed: ListedNameIndex = reader.listedNames
     reader.index = index
     reader.time = time
     var changes = Changes(index: index, entryKind: entry.kind)

@@ -46,7 +46,7 @@ public struct StateReader: Sendable {
   /// By namespace.
   var quotaUse: OrderedTable<Name, QuotaUse> = OrderedTable()
   /// Of the namespaces that have `service_names` or are confined.
-  var listedNames: [String: ListedNames] = [:]
+  var listedNames: ListedNameIndex = .init()
   /// The allocations that have `unlistedNames`, by service.
   var unlistedServices: OrderedTable<Name, IdentifierSet> = OrderedTable()
   /// By a name of the mesh in lower case, how many jobs of each namespace have it.

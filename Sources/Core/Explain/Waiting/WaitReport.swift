@@ -21,6 +21,8 @@ public final class WaitReport: Sendable {
   let cluster: ClusterSnapshot
   private let dryRun: Mutex<DryRun>
   private let answers: Answers
+  /// Each group of a job asks in turn, and finding whose answer the job shares looks at all its groups.
+  private let lastAsked: Mutex<(key: JobKey, waits: Waits)?> = .init(nil)
 
   /// It costs nothing until it is asked.
   /// - Parameter answers: those of other reports. The caller makes sure that they are about the same state.
@@ -46,6 +48,14 @@ public final class WaitReport: Sendable {
   }
 
   func waits(of key: JobKey) -> Waits {
+    if let last = lastAsked.withLock({ $0 }), last.key == key { return last.waits }
+
+    let waits = findWaits(of: key)
+    lastAsked.withLock { $0 = (key, waits) }
+    return waits
+  }
+
+  private func findWaits(of key: JobKey) -> Waits {
     guard let job = cluster.state.reader.job(key) else { return Waits() }
 
     // Jobs of one equivalence class wait for the same thing, as far as they have no history of their own.
