@@ -47,7 +47,9 @@ package actor AllocationRunner: HookContext {
   /// A write to the database has failed, and will be repeated.
   var isStorePending: Bool = false
   var storeFailures: Int = 0
-  var samples: [String: UsageSample] = [:]
+  /// What the database has last been given about each task. A task without an entry is written at the next chance.
+  var storedTasks: [String: (local: TaskLocalState, state: TaskState)] = [:]
+  var samples: [String: RunnerMetrics.Usage] = [:]
   var metrics: RunnerMetrics = RunnerMetrics()
   /// The first of the host ids that the allocation's users are; 0 before it has any.
   var userIDs: UserNamespace?

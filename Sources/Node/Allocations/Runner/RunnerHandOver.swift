@@ -251,7 +251,7 @@ extension AllocationRunner {
 
     while !isDestroyed {
       do throws(StorageError) {
-        try await context.store.write(storedState)
+        try await storeDurably()
         handOver.durable = handOver.progress
         if !isDestroyed { report() }
         return !isDestroyed

@@ -37,7 +37,7 @@ extension AllocationRunner {
   package func storeHookStates() async throws(HookFailure) {
     if let failure = interruption { throw failure }
 
-    do throws(StorageError) { try await context.store.write(storedState) } catch {
+    do throws(StorageError) { try await storeDurably() } catch {
       throw .setup("store the task's state: \(error)", isTemporary: true)
     }
   }

@@ -15,7 +15,7 @@ struct RunnerMetrics {
     case blocked, migrating
   }
 
-  fileprivate struct Usage {
+  struct Usage {
     let sample: UsageSample
     let rates: ResourceUsage
     let kernelPeak: UInt64
@@ -100,8 +100,10 @@ extension AllocationRunner {
       let labels: MetricLabels = labels(of: name).including(meta: options.metaKeys)
       counters(of: name).add(to: &figures.readings, labels)
       guard options.publishesAllocations,
-        let usage = await measure(name, maximumAge: options.collectionInterval, coreMHz: coreMHz)
+        let usage = await measure(
+          name, after: metrics.usage[name], maximumAge: options.collectionInterval, coreMHz: coreMHz)
       else { continue }
+      metrics.usage[name] = usage
       add(usage, of: name, coreMHz: coreMHz, labels, to: &figures.readings)
       let held: [AllocatedDeviceResource] = plan.devices(of: name)
       if held.isEmpty { continue }
@@ -140,18 +142,19 @@ extension AllocationRunner {
   }
 
   /// Nil for a task that does not run, or ends while it is asked.
-  private func measure(_ name: String, maximumAge: Int64, coreMHz: Int) async -> RunnerMetrics.Usage? {
+  /// - Parameter earlier: the caller's last measurement, which rates begin at. It is returned again while it is young enough.
+  func measure(_ name: String, after earlier: RunnerMetrics.Usage?, maximumAge: Int64, coreMHz: Int) async
+    -> RunnerMetrics.Usage?
+  {
     guard let handle = handles[name], let driver = driver(of: name), machine.members[name]?.machine.isRunning == true
     else { return nil }
-    let last: RunnerMetrics.Usage? = metrics.usage[name].flatMap { $0.sample.id == handle.id ? $0 : nil }
+    let last: RunnerMetrics.Usage? = earlier.flatMap { $0.sample.id == handle.id ? $0 : nil }
     if let last, (Moment.now.steady - last.sample.at).count < maximumAge / 10 * 9 { return last }
     guard let statistics = try? await driver.stats(handle) else { return nil }
     let sample = UsageSample(id: handle.id, at: Moment.now.steady, statistics: statistics)
-    let usage = RunnerMetrics.Usage(
+    return RunnerMetrics.Usage(
       sample: sample, rates: sample.usage(since: last?.sample, startedAt: handle.startedAt, coreMHz: coreMHz),
       kernelPeak: max(last?.kernelPeak ?? 0, statistics.memoryKernelBytes))
-    metrics.usage[name] = usage
-    return usage
   }
 
   private func add(

@@ -10,7 +10,16 @@ internal import Workload
 
 /// What the database and the servers are told.
 extension AllocationRunner {
-  package func store() { context.store.writeInBackground(storedState, completion: afterWrite) }
+  /// Writes the allocation's own state, and that of the tasks that have changed.
+  package func store() { context.store.writeInBackground(takeChanges(), completion: afterWrite) }
+
+  /// Writes all of it, and returns when it is on disk.
+  func storeDurably() async throws(StorageError) {
+    storedTasks = [:]
+    // A write that is asked for meanwhile may overtake this one, so the next one is complete again.
+    defer { storedTasks = [:] }
+    try await context.store.write(takeChanges())
+  }
 
   func storeAllocation() { context.jobs.save(allocation, to: context.store, completion: afterWrite) }
 
@@ -22,6 +31,7 @@ extension AllocationRunner {
 
   /// A full disk has room again at some time, and nothing else may change the allocation by then.
   private func storeLater(after error: StorageError) async {
+    storedTasks = [:]
     if isStorePending { return }
     if storeFailures == 0 { log.error("failed to store the allocation, retrying", ["error": "\(error)"]) }
     isStorePending = true
@@ -32,7 +42,7 @@ extension AllocationRunner {
     store()
   }
 
-  var storedState: [ClientChange] {
+  private func takeChanges() -> [ClientChange] {
     var local = AllocationLocalState()
     local.stopAsked = machine.stopAsked
     local.finished = machine.finished
@@ -50,12 +60,15 @@ extension AllocationRunner {
     local.hookStates = HookSet.states(of: hooks.allocation)
     var changes: [ClientChange] = [.put(.allocationState, key: id.description, Binary.encode(local))]
     for (name, member) in machine.members {
-      let key = Bucket.taskKey(allocation: id.description, task: name)
       var task = TaskLocalState(member.machine)
       task.hookStates = HookSet.states(of: hooks.of(name))
       if [.running, .shutdownDelay, .killing, .forceKilling].contains(member.machine.phase) {
         task.handle = handles[name]
       }
+      if let stored = storedTasks[name], stored == (task, member.machine.state) { continue }
+
+      storedTasks[name] = (task, member.machine.state)
+      let key = Bucket.taskKey(allocation: id.description, task: name)
       changes.append(.put(.taskLocalState, key: key, Binary.encode(task)))
       changes.append(.put(.taskState, key: key, Binary.encode(member.machine.state)))
     }

@@ -171,10 +171,10 @@ extension AllocationRunner {
     do throws(DriverError) {
       if machine.members[name]?.machine.phase == .killing {
         // The next agent must know of the signal, or it would take a clean shutdown for finished work.
-        if !plan.job.isLongRunning { try? await context.store.write(storedState) }
+        if !plan.job.isLongRunning { try? await storeDurably() }
         try await driver.stop(handle, signal: number)
       } else {
-        if machine.members[name]?.machine.isOnNotice == true { try? await context.store.write(storedState) }
+        if machine.members[name]?.machine.isOnNotice == true { try? await storeDurably() }
         try await driver.signal(handle, number)
       }
     } catch {
@@ -197,7 +197,7 @@ extension AllocationRunner {
     await context.cores.left(handle.id)
     await context.memory.taskChanged(handle.id)
     do {
-      try await context.store.write(storedState)
+      try await storeDurably()
       try await driver.destroy(handle)
     } catch {
       // The next agent finds the attempt, sees that it is done with, and does this again.

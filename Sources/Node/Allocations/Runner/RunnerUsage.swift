@@ -3,7 +3,6 @@ internal import Devices
 internal import DriverManagement
 internal import Drivers
 internal import Lifecycle
-internal import Log
 package import Model
 package import Workload
 
@@ -17,24 +16,21 @@ extension AllocationRunner {
     let holdsDevices = machine.order.contains { !plan.devices(of: $0).isEmpty }
     let deviceStatistics = holdsDevices ? await context.devices.statistics() : []
     for name in try taskNames(task) {
-      guard let handle = handles[name], let driver = driver(of: name),
-        machine.members[name]?.machine.isRunning == true
-      else { continue }
-      do throws(DriverError) {
-        let statistics = try await driver.stats(handle)
-        let sample = UsageSample(id: handle.id, at: Moment.now.steady, statistics: statistics)
-        let before = samples[name].flatMap { $0.id == handle.id ? $0 : nil }
-        samples[name] = sample
-        var usage = TaskResourceUsage()
-        usage.timestamp = Moment.now.wall.nanoseconds
-        usage.resourceUsage = sample.usage(since: before, startedAt: handle.startedAt, coreMHz: coreMHz)
-        usage.resourceUsage?.deviceStats = NodeDevices.statistics(deviceStatistics, of: plan.devices(of: name))
-        result.tasks[name] = usage
-        if let usage = usage.resourceUsage { sum.add(usage) }
-      } catch {
-        // The task may end between the look and the question; it then uses nothing.
-        log.debug("ask for a task's usage, ignoring", ["task": name, "error": error.message])
+      // Callers that come together share a measurement: a rate over a few milliseconds would be noise.
+      let maximumAge = Nanoseconds.milliseconds(250).count
+      guard let measured = await measure(name, after: samples[name], maximumAge: maximumAge, coreMHz: coreMHz) else {
+        continue
       }
+      samples[name] = measured
+
+      var rates = measured.rates
+      rates.deviceStats = NodeDevices.statistics(deviceStatistics, of: plan.devices(of: name))
+      sum.add(rates)
+
+      var usage = TaskResourceUsage()
+      usage.timestamp = result.timestamp
+      usage.resourceUsage = rates
+      result.tasks[name] = usage
     }
     result.resourceUsage = sum.total
     return result

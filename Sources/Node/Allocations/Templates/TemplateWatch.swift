@@ -55,7 +55,7 @@ struct TemplateWatch: Sendable {
   /// The answers that each template last used. They stay followed while it has no `sources`.
   private var held: [Int: [UsedAnswer]] = [:]
 
-  /// The least time between two looks at the sources.
+  /// The time between two looks at sources that keep changing, or that tell of no change.
   private static let interval: Duration = .seconds(1)
   /// After news, the time for other answers that the same change brings.
   static let gathering: Duration = .milliseconds(100)
@@ -89,12 +89,15 @@ struct TemplateWatch: Sendable {
   ///     as it was.
   mutating func run(written: @Sendable (Batch) async -> Void, failed: @Sendable (String) async -> Void) async {
     for (index, source) in sources { await remember(source, of: index) }
+    var pace = Backoff(first: Self.gathering, limit: Self.interval, jitter: false)
     while isNeeded {
       var nextLook: ContinuousClock.Instant = .now + Self.interval
       let marks: [(signal: Signal, mark: Signal.Mark)] = watched.flatMap { held[$0] ?? [] }.marks
       if isIdle {
         await Signal.wait(forAnyOf: marks)
-        nextLook = max(nextLook, .now + Self.gathering)
+        // A second change is rendered soon. Only a stream of them is slowed down, since each may signal or restart the task.
+        if nextLook <= .now { pace.reset() }
+        nextLook = max(min(nextLook, .now + pace.next()), .now + Self.gathering)
       }
       guard await sleep(for: ContinuousClock.now.duration(to: min(writeAt ?? nextLook, nextLook))) else { return }
       let outages = watched.flatMap { held[$0] ?? [] }.compactMap(\.current.outage)

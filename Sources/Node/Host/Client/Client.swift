@@ -44,7 +44,7 @@ public actor Client {
   var features: NodeFeatures?
   var context: RunnerContext?
   var servers: ServerLink?
-  var hostStatistics = HostStatistics()
+  var hostStatistics: HostMeasurement = HostMeasurement()
   var hostMeasurement: HostMeasurement = HostMeasurement()
   let sizes: DirectorySizes = .init()
 
@@ -143,6 +143,10 @@ public actor Client {
       Task { [configuration] in await OldSnapshotStores.remove(stateDirectory: configuration.stateDirectory) },
       chore(after: .zero) { await $0.reconcileNetworks() },
       chore(after: .zero) { await $0.collectImages() },
+      chore(after: .zero) {
+        await $0.renewHostStatistics()
+        return HostMeasurement.standingInterval
+      },
       chore(after: .zero) { client in
         await client.context?.initialSync.wait()
         await client.sweepOrphans()

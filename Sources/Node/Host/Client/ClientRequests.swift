@@ -88,23 +88,16 @@ extension Client {
     try await runner(id).usage(task: task, coreMHz: coreMHz)
   }
 
-  /// What the whole host uses now. Rates are since the call before, or over a moment if that was too long or short ago.
+  /// What the whole host used at most a second ago. Rates are over the last few seconds.
   public func hostStats() async -> HostStats {
-    func look(after before: HostStatistics) async -> (stats: HostStats, after: HostStatistics) {
-      await BlockingPool.node.run { [configuration, coreMHz] in
-        var copy: HostStatistics = before
-        return (copy.sample(configuration: configuration, coreMHz: coreMHz), copy)
-      }
-    }
-    var before: HostStatistics = hostStatistics
-    if !before.tellsThePresent() {
-      before = await look(after: before).after
-      await sleep(for: HostStatistics.span.lowerBound)
-    }
-    var all: HostStats
-    (all, hostStatistics) = await look(after: before)
+    await renewHostStatistics()
+    var all: HostStats = hostStatistics.stats
     all.deviceStats = await drivers.deviceStatistics
     return all
+  }
+
+  func renewHostStatistics() async {
+    hostStatistics = await measureHost(after: hostStatistics, maximumAge: Nanoseconds.seconds(1).count)
   }
 
   /// The files of an allocation.

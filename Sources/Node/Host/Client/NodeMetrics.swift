@@ -8,8 +8,11 @@ internal import ServerConnection
 public import Telemetry
 internal import Workload
 
-/// The last look at the host that was taken for the metrics.
+/// A look at the host. The metrics and the API each keep their last, so that neither shortens the time of the other's rates.
 struct HostMeasurement: Sendable {
+  /// The API's look is renewed this often even if nobody asks, so that a first request has recent counters to compare with.
+  static let standingInterval: Duration = .seconds(5)
+
   var statistics: HostStatistics = HostStatistics()
   var stats: HostStats = HostStats()
   var takenAt: Int64?
@@ -49,7 +52,8 @@ extension Client {
     if options.publishesHooks { HookMetrics.add(to: &readings) }
     guard options.publishesNode else { return readings }
     addRoom(held, labels, to: &readings)
-    add(await measureHost(maximumAge: options.collectionInterval), labels, to: &readings)
+    hostMeasurement = await measureHost(after: hostMeasurement, maximumAge: options.collectionInterval)
+    add(hostMeasurement, labels, to: &readings)
     readings.addDevices(await drivers.deviceStatistics, as: "client.host.device", labels)
     await addDeviceHealth(labels, to: &readings)
     await addVolumeMetrics(labels, to: &readings)
@@ -72,17 +76,15 @@ extension Client {
     add("disk", held.map(\.shared.diskMB), of: has?.disk.diskMB, besides: keeps?.disk.diskMB)
   }
 
-  /// Rates over a few milliseconds would be noise, so scrapers that come together share a look.
-  private func measureHost(maximumAge: Int64) async -> HostMeasurement {
-    if let then = hostMeasurement.takenAt, Metrics.now - then < maximumAge / 10 * 9 { return hostMeasurement }
-    let (last, configuration, coreMHz) = (hostMeasurement, configuration, coreMHz)
-    hostMeasurement = await BlockingPool.node.run {
+  /// Rates over a few milliseconds would be noise, so callers that come together share a look.
+  func measureHost(after last: HostMeasurement, maximumAge: Int64) async -> HostMeasurement {
+    if let then = last.takenAt, Metrics.now - then < maximumAge / 10 * 9 { return last }
+    return await BlockingPool.node.run { [configuration, coreMHz] in
       var next: HostMeasurement = last
       next.stats = next.statistics.sample(configuration: configuration, coreMHz: coreMHz)
       next.takenAt = Metrics.now
       return next
     }
-    return hostMeasurement
   }
 
   private func add(_ host: HostMeasurement, _ labels: MetricLabels, to readings: inout MetricReadings) {

@@ -10,21 +10,11 @@ internal import Workload
 /// rates since then.
 package struct HostStatistics: Sendable {
   private var before: [String: ProcessorTimes] = [:]
-  private var lookedAt: ContinuousClock.Instant?
-
-  /// The time between two looks over which a rate tells the present. The kernel counts in hundredths of a second.
-  package static let span: ClosedRange<Duration> = .milliseconds(250)...(.seconds(15))
 
   package init() {}
 
-  /// Whether the rates of a look at that time would be those of the present.
-  package func tellsThePresent(at now: ContinuousClock.Instant = .now) -> Bool {
-    lookedAt.map { Self.span.contains(now - $0) } ?? false
-  }
-
   /// Looks once. Blocks on /proc. Percentages are since the look before, or since boot at the first.
   package mutating func sample(configuration: ClientConfiguration, coreMHz: Int) -> HostStats {
-    lookedAt = .now
     var stats = HostStats()
     stats.timestamp = Moment.now.wall.nanoseconds
     let memory = MemoryInfo(meminfo: HostFiles.text("/proc/meminfo") ?? "")
@@ -39,8 +29,9 @@ package struct HostStatistics: Sendable {
     stats.cpuTicksConsumed = stats.cpu.reduce(0) { $0 + $1.totalTicks }
     before = Dictionary(times.map { ($0.name, $0) }) { _, new in new }
     stats.uptime = UInt64(Double(HostFiles.line("/proc/uptime").split(separator: " ").first ?? "0") ?? 0)
-    stats.allocDirStats = StorageInfo(ofDirectory: configuration.allocationDirectory).map(Self.disk)
-    stats.diskStats = Self.fileSystems()
+    let mounts = HostFiles.mounts
+    stats.allocDirStats = StorageInfo(ofDirectory: configuration.allocationDirectory, among: mounts).map(Self.disk)
+    stats.diskStats = Self.fileSystems(among: mounts)
     return stats
   }
 
@@ -78,11 +69,11 @@ package struct HostStatistics: Sendable {
   }
 
   /// The file systems on devices, each device once.
-  private static func fileSystems() -> [HostDiskStats] {
+  private static func fileSystems(among mounts: [Proc.MountInfo]) -> [HostDiskStats] {
     var seen: Set<String> = []
     var disks: [HostDiskStats] = []
-    for mount in HostFiles.mounts where mount.source.hasPrefix("/dev/") && seen.insert(mount.source).inserted {
-      guard let storage = StorageInfo(ofDirectory: mount.target) else { continue }
+    for mount in mounts where mount.source.hasPrefix("/dev/") && seen.insert(mount.source).inserted {
+      guard let storage = StorageInfo(ofDirectory: mount.target, among: mounts) else { continue }
       disks.append(disk(storage))
     }
     return disks

@@ -21,7 +21,9 @@ package struct StorageInfo: Equatable, Sendable {
   }
 
   /// Nil when `directory` does not exist.
-  package init?(ofDirectory directory: String) {
+  package init?(ofDirectory directory: String) { self.init(ofDirectory: directory, among: HostFiles.mounts) }
+
+  init?(ofDirectory directory: String, among mounts: [Proc.MountInfo]) {
     var status = statvfs()
     guard statvfs(directory, &status) == 0 else { return nil }
     let block = Int(status.f_frsize)
@@ -30,7 +32,7 @@ package struct StorageInfo: Equatable, Sendable {
     usedBytes = (Int(status.f_blocks) - Int(status.f_bfree)) * block
     inodesTotal = Int(status.f_files)
     inodesFree = Int(status.f_ffree)
-    let mount = Self.mount(of: Self.resolved(directory), among: HostFiles.mounts)
+    let mount = Self.mount(of: Self.resolved(directory), among: mounts)
     volume = mount?.source ?? ""
     mountPoint = mount?.target ?? ""
   }

@@ -9,16 +9,6 @@ import Testing
 @testable import Workload
 
 @Suite struct FingerprintTests {
-  @Test func ratesOverTooLongOrShortATimeAreNotThePresent() {
-    var statistics = HostStatistics()
-    #expect(!statistics.tellsThePresent())
-    let before: ContinuousClock.Instant = .now
-    _ = statistics.sample(configuration: ClientConfiguration(stateDirectory: "/", allocationDirectory: "/"), coreMHz: 1)
-    #expect(!statistics.tellsThePresent(at: before))
-    #expect(statistics.tellsThePresent(at: before + .seconds(15)))
-    #expect(!statistics.tellsThePresent(at: .now + .seconds(16)))
-  }
-
   @Test func cpuinfoOfTwoThreadsOnOneCore() {
     let text = """
       processor\t: 0
