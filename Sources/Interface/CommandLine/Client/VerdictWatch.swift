@@ -1,7 +1,5 @@
-internal import Async
 internal import Codec
 internal import HTTP
-internal import Linux
 internal import Model
 
 /// The exit statuses of the commands that wait for a job. They are Nomad's.
@@ -70,21 +68,18 @@ struct VerdictWatch {
   /// Prints what the job waits for, until the verdict is no longer `pending`.
   /// - Parameter isAwaited: false for a pending verdict that is to be returned too.
   func wait(while isAwaited: (JobVerdict) -> Bool = { _ in true }) throws -> JobVerdict? {
-    let quietUntil = Clock.monotonicNanoseconds + Self.quietTime.count
-    var backoff = Backoff(first: .milliseconds(50), limit: .milliseconds(500))
+    var pacer = PollPacer(invocation.client)
     var shown: Set<String> = [""]
 
     while let verdict = try current() {
       guard verdict.outcome == .pending, isAwaited(verdict) else { return verdict }
 
-      let maySpeak = Clock.monotonicNanoseconds >= quietUntil && shown.count <= Self.mostMessages
+      let maySpeak = pacer.waited >= Self.quietTime && shown.count <= Self.mostMessages
       if maySpeak, shown.insert(verdict.reason).inserted {
         invocation.terminal.print("    Waiting for job \"\(job.id)\": \(verdict.reason)")
       }
 
-      // A verdict also changes with other jobs and with the time, which no blocking query covers.
-      let pause = backoff.next()
-      _ = waiting { await sleep(for: pause) }
+      pacer.pause()
     }
     return nil
   }

@@ -158,12 +158,12 @@ struct ApplyRun {
       isBatch && !planned.job.launchesChildren && plan.jobs.contains { $0.job.awaitsEnd(of: planned.job.identity) }
     if needsResult, planned.isChanged { terminal.print("Waiting for job \"\(planned.job.id)\" to end") }
 
+    var pacer = PollPacer(planned.invocation.client)
     while try registration.watch.wait()?.outcome == .succeeded, needsResult,
       let status = try planned.invocation.client.health(of: planned.job.identity)?.status,
       ![.complete, .scaledToZero, .stopped, .active].contains(status)
     {
-      // The verdict has no blocking query, and work that has run for this long is in no hurry.
-      Clock.sleep(nanoseconds: Nanoseconds.seconds(1).count)
+      pacer.pause()
     }
   }
 
@@ -240,6 +240,7 @@ struct ApplyRun {
       _ = try waitMakingWay(for: registration) { _ in true }
     }
 
+    var pacer = PollPacer(invocation.client)
     while true {
       // This is read before the plan is made, or a job that ends in between would seem to hold the successor for good.
       let others = try prerequisites.compactMap(planned.invocation.client.health)
@@ -253,8 +254,7 @@ struct ApplyRun {
           status: hasFailed ? JobExitStatus.failed : JobExitStatus.blocked)
       }
 
-      // No blocking query covers a plan, and batch work that has run for this long is in no hurry.
-      Clock.sleep(nanoseconds: Nanoseconds.seconds(1).count)
+      pacer.pause()
     }
   }
 

@@ -138,9 +138,8 @@ extension TaskState {
 private struct RestartRun {
   /// The default `healthy_deadline`.
   private static let longestWait: Nanoseconds = .minutes(5)
-  private static let askingInterval: Nanoseconds = .milliseconds(250)
   /// A short wait for a check is not worth a line.
-  private static let quietAttempts: Int64 = 8
+  private static let quietTime: Nanoseconds = .seconds(2)
 
   let job: JobIdentity
   let invocation: Invocation
@@ -227,8 +226,10 @@ private struct RestartRun {
     request.batchSize = size
     let path: String = "/v1/job/\(remaining[0].jobID.pathEncoded)/restart-batch"
     var reason: String = ""
+    var hasSpoken = false
+    var pacer = PollPacer(invocation.client)
 
-    for attempt in 0..<Self.longestWait.count / Self.askingInterval.count {
+    while pacer.waited < Self.longestWait {
       let answer: RestartBatch
       do {
         answer = try invocation.client.put(path, body: request, namespace: remaining[0].namespace)
@@ -241,11 +242,12 @@ private struct RestartRun {
       if !answer.allocations.isEmpty { return remaining.filter { answer.allocations.contains($0.id) } }
       if answer.reason.isEmpty { return unchecked }
 
-      if attempt == Self.quietAttempts { line("Waiting: \(answer.reason)") }
+      if !hasSpoken, pacer.waited >= Self.quietTime {
+        line("Waiting: \(answer.reason)")
+        hasSpoken = true
+      }
       reason = answer.reason
-
-      // No blocking query covers checks, nodes and other rollouts together.
-      Clock.sleep(nanoseconds: Self.askingInterval.count)
+      pacer.pause()
     }
     throw CommandFailure("\(remaining.count) not restarted after \(Self.longestWait): \(reason). -force does not wait")
   }
