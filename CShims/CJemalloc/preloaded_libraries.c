@@ -32,11 +32,12 @@ int madvise(void *place, size_t size, int advice) { return (int)syscall(SYS_madv
 // Only the wall clock is left to libfaketime, as only that one can be set on a host. Deadlines on the others go to the kernel,
 // which knows of no fake: they would never come.
 int clock_gettime(clockid_t clock, struct timespec *time) {
-  if (clock == CLOCK_MONOTONIC_COARSE) return (int)syscall(SYS_clock_gettime, clock, time);
   static _Atomic(__typeof__(clock_gettime) *) known[2];
   int is_wall = clock == CLOCK_REALTIME || clock == CLOCK_REALTIME_COARSE;
   __typeof__(clock_gettime) *next = atomic_load_explicit(&known[is_wall], memory_order_relaxed);
   if (!next) {
+    // jemalloc asks for this clock, and dlvsym may allocate. So the kernel answers until another caller has found glibc's.
+    if (clock == CLOCK_MONOTONIC_COARSE) return (int)syscall(SYS_clock_gettime, clock, time);
     // With a version it is glibc's own.
     next = is_wall ? dlsym(RTLD_NEXT, "clock_gettime") : dlvsym(RTLD_NEXT, "clock_gettime", "GLIBC_2.17");
     atomic_store_explicit(&known[is_wall], next, memory_order_relaxed);
