@@ -22,8 +22,10 @@ struct ListFilter {
 
   /// Returns what this filter looks at for each allocation.
   var allocationRecord: (StoredAllocation) -> FilteredAllocation {
-    let needsWhole = expression?.fields.isSubset(of: FilteredAllocation.fieldsOfStub) == false
-    return { FilteredAllocation(stored: $0, needsWhole: needsWhole) }
+    guard expression?.fields.isSubset(of: FilteredAllocation.fieldsOfStub) == false else {
+      return { FilteredAllocation(stub: AllocationListStub(of: $0)) }
+    }
+    return { FilteredAllocation(whole: $0.allocation(includingJob: true)) }
   }
 
   /// - Throws: also when the budget is used up or the caller has left.
@@ -48,19 +50,12 @@ struct FilteredAllocation: Record {
     "CreateIndex", "ModifyIndex", "CreateTime", "ModifyTime",
   ]
 
-  var stored: StoredAllocation?
-  var needsWhole: Bool = true
-
-  static func == (left: Self, right: Self) -> Bool { left.stored?.id == right.stored?.id }
+  var stub: AllocationListStub?
+  @Indirect var whole: Allocation? = nil
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
-    guard let stored else { return }
-    if needsWhole {
-      var whole = stored.allocation(includingJob: true)
-      whole.visit(&v)
-    } else {
-      var stub = AllocationListStub(of: stored)
-      stub.visit(&v)
-    }
+    stub?.visit(&v)
+    var expanded = whole
+    expanded?.visit(&v)
   }
 }
