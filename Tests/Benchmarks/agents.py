@@ -129,6 +129,11 @@ def _cpu_seconds(pid: int) -> float:
     return time.clock_gettime(~pid << 3 | 2)  # the clock ID that clock_getcpuclockid(3) returns
 
 
+def cgroup_of(folder: Path) -> str:
+    """The cgroup of the Serai agent with this folder. All that begin with this name are removed with the agent."""
+    return folder.name.replace("agent.", "serai-bench-")
+
+
 class Agent:
     """A running agent. `running_agent` creates one that is both server and client."""
 
@@ -138,6 +143,7 @@ class Agent:
         self.process: subprocess.Popen[bytes] = process
         self.is_nomad: bool = program.name == "nomad"
         self.port: int = PORT
+        self.cgroup: str = cgroup_of(folder)
         self.headers: dict[str, str] = {}
         self.tls: ssl.SSLContext | None = None
 
@@ -192,7 +198,15 @@ class Agent:
 
     def cpu_seconds_with_helpers(self) -> float:
         """The same for all its `processes`."""
-        return sum(_cpu_seconds(int(entry.name)) for entry in self.processes())
+        return sum(self.cpu_seconds_by_process().values())
+
+    def cpu_seconds_by_process(self) -> dict[int, float]:
+        """The same by process id, without those that end meanwhile."""
+        seconds = {}
+        for entry in self.processes():
+            with contextlib.suppress(OSError):
+                seconds[int(entry.name)] = _cpu_seconds(int(entry.name))
+        return seconds
 
     def stop_jobs(self) -> None:
         """Stops every job that has a live allocation and waits for the tasks to end."""
@@ -240,7 +254,7 @@ def running_agent(
           gc_max_allocs     = 2000
         }}
     """
-    cgroup = folder.name.replace("agent.", "serai-bench-")
+    cgroup = cgroup_of(folder)
     own = quiet_nomad_configuration(root, drivers) if program.name == "nomad" else f'client {{ cgroup_parent = "{cgroup}" }}'
     command: list[str | Path] = [program, "agent"]
     for number, text in enumerate((common, own, configuration, "acl { enabled = true }" if has_acls else "")):

@@ -37,6 +37,10 @@ bench.calls.about = the twenty most common API calls with 10,000 jobs, beside No
 bench.calls.needs = packages-agents $(BENCH_RELEASE) $(BENCH_NOMAD)
 bench.calls.run = Tests/Benchmarks/calls.py $(BENCH_PROGRAMS) --nomad $(BENCH_NOMAD)
 
+bench.wide.about = every command and route with a small and a large state, beside Nomad
+bench.wide.needs = packages-agents $(BENCH_RELEASE) $(BENCH_NOMAD)
+bench.wide.run = Tests/Benchmarks/wide.py $(BENCH_PROGRAMS) --nomad $(BENCH_NOMAD)
+
 EARLIER ?= $(LAST_RELEASE)
 EARLIER_PROGRAMS := $(BUILD)/released/optimised/$(EARLIER)
 $(EARLIER_PROGRAMS): | packages-agents
