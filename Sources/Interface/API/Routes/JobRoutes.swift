@@ -260,7 +260,8 @@ private let jobAllocations: @Sendable (APIRequest, APIContext) async throws -> H
   let createIndex = state.job(key)?.spec.value.createIndex
   let all = try request.flag("all")
   let allocations = state.allocations(ofJob: key).filter { all || $0.value.job.value.createIndex == createIndex }
-  let selected = try request.selected(allocations) { $0.value.allocation(includingJob: true) }
+  let record = try ListFilter(request.query["filter"]).allocationRecord
+  let selected = try request.selected(allocations) { record($0.value) }
   return try request.list(selected, index: index) { AllocationListStub(of: $0.value) }
 }
 
