@@ -78,8 +78,7 @@ def stays_within_limits(program: Path) -> bool:
     counters: dict[str, int] = {what: open_counter(*event) for what, event in EVENTS.items()}
 
     is_within: bool = True
-    # The host's Java runtimes would be copied meanwhile.
-    with running_agent(program, "client { copy_large_chroot = false }") as agent:
+    with running_agent(program) as agent:
         # Without a token, the agent would look up this script in /proc for each request of its polling.
         agent.headers["X-Nomad-Token"] = agent.call("PUT", "/v1/acl/token", {"Type": "management"})["SecretID"]
         for kind, limits in LIMITS.items():

@@ -124,7 +124,68 @@ import Testing
       #expect(try await output(agent, "renumbered", "id -u; " + read, task: accounts) == "1\nall\n")
       #expect(try await output(agent, "root", read, task: "user = \"root\"", config: readOnly) == "all\n")
       #expect(try await output(agent, "daemon", read, task: "user = \"daemon\"", config: readOnly) == "all\ndaemon\n")
-      #expect(try await output(agent, "writer", read, task: "user = \"root\"") == "overlayfs\nall\nwritten\n")
+      let writable = "writable_dirs = [\"/usr/local\"]"
+      #expect(try await output(agent, "plain", read, task: "user = \"root\"") == "all\n")
+      for user in ["root", "nobody"] {
+        let seen = try await output(agent, user + "-writes", read, task: "user = \"\(user)\"", config: writable)
+        #expect(seen == "overlayfs\nall\nwritten\n")
+      }
+      try await host.shell("test ! -e /usr/local/new")
+    }
+  }
+
+  /// With the host's ids /etc is a snapshot, in which only the job's and the resolver's files change.
+  @Test(arguments: ["auto", "host"]) func theFilesOfJobAndHostStayLiveInOneDirectory(ids: String) async throws {
+    try await Scratch.with { scratch in
+      let host = try await OwnHost(scratch)
+      let change = """
+        cd /etc; mkdir -p app /run/manager; for name in other app/other /run/manager/resolv.conf; do
+          echo nameserver 127.0.0.$n >$name.new; mv $name.new $name
+        done
+        ln -sf /run/manager/resolv.conf resolv.conf
+        """
+      try await host.shell("n=1; " + change)
+      let agent = try await host.agent()
+      try await agent.succeeds("var", "put", "nomad/jobs/app", "n=1")
+
+      let templates = ["etc/own", "etc/app/own", "etc/new/own", "bin/own"].map { path in
+        """
+        template {
+          data        = "{{ with nomadVar \\"nomad/jobs/app\\" }}own {{ .n }}{{ end }}\\n"
+          destination = "\(path)"
+          change_mode = "noop"
+        }
+
+        """
+      }
+      let job = shellJob("app", script: "exec sleep 987", task: templates.joined())
+      try await agent.submit("app", job.replacing("command =", with: "userns = \"\(ids)\"\ncommand ="))
+      let running = try await agent.allocation(of: "app", being: "running")
+
+      func versions() async throws -> String {
+        let script = "cd /etc; cat own app/own new/own /bin/own resolv.conf other app/other"
+        let text = try await agent.succeeds("alloc", "exec", "-i=false", running.id, "/bin/sh", "-c", script)
+        return String(text.split(separator: "\n").compactMap(\.last))
+      }
+      #expect(try await versions() == "1111111")
+
+      try await host.shell("n=2; " + change)
+      try await agent.succeeds("var", "put", "-force", "nomad/jobs/app", "n=2")
+      try await until("the task sees the changes") { try await versions() == (ids == "host" ? "2222211" : "2222222") }
+    }
+  }
+
+  @Test func aJobNarrowsItsRootAndIsToldHowToWrite() async throws {
+    try await Scratch.with { scratch in
+      let agent = try await OwnHost(scratch).agent()
+      let narrow = "chroot_env = [\"/bin\", \"/lib\", \"/lib64\", \"/usr\", \"/var\"]"
+      #expect(try await output(agent, "all", "ls /etc/hosts /var/lib") == "/etc/hosts\n")
+      #expect(try await output(agent, "narrow", "ls -d /etc/hosts /var/lib /usr", config: narrow) == "/usr\n")
+
+      try await agent.submit("writer", shellJob("writer", type: "batch", script: "touch /usr/local/new"))
+      try await until("the option is named") {
+        try await agent.allocations(of: "writer").contains { $0.task.messages.joined().contains("writable_dirs") }
+      }
     }
   }
 
@@ -157,9 +218,10 @@ import Testing
       let root = "user = \"root\"\n"
       let template = "template {\n data = \"own\"\n destination = \"usr/own\"\n}"
       #expect(try await output(agent, "bind", script) == "data\n")
-      #expect(try await output(agent, "overlay", script, task: root) == "data\nwritten\n")
+      let writable = "writable_dirs = [\"/usr/local\", \"/usr/local/data/alloc\"]"
+      #expect(try await output(agent, "overlay", script, task: root, config: writable) == "data\nwritten\n")
       #expect(try await output(agent, "host", script, task: root, config: "userns = \"host\"") == "data\nwritten\n")
-      #expect(try await output(agent, "files", script + "; cat ../own", task: template) == "data\nown")
+      #expect(try await output(agent, "files", script + "; ls /.host-usr/local/data/alloc; cat /usr/own", task: template) == "data\nown")
 
       // The job's files lie inside the host's directory here, and that is too large for a snapshot.
       try await host.shell("cd /usr/local; echo key >key; chmod 600 key; truncate -s 5G large")
@@ -208,7 +270,8 @@ import Testing
     try await Scratch.with { scratch in
       let host = try await OwnHost(scratch)
       let agent = try await host.agent()
-      try await agent.submit("app", shellJob("app", script: "exec sleep 987"))
+      let job = shellJob("app", script: "exec sleep 987")
+      try await agent.submit("app", job.replacing("command =", with: "userns = \"host\"\ncommand ="))
       _ = try await agent.allocation(of: "app", being: "running")
       try await agent.kill()
 

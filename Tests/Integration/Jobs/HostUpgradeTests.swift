@@ -44,8 +44,7 @@ import Testing
       "mkdir -m 755 bin; cp /bin/busybox bin; for name in sh ls sleep; do ln -s busybox bin/$name; done")
     let agent = try Agent(
       scratch, .both, clientSettings: settings,
-      launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", "cd \(scratch.folder); \(script); exec \"$@\"", "sh"],
-      copiesRuntimes: true)
+      launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", "cd \(scratch.folder); \(script); exec \"$@\"", "sh"])
     try await agent.start()
     return agent
   }
@@ -129,7 +128,7 @@ import Testing
         launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", script, "sh"])
       try await agent.start()
 
-      try await agent.submit("app", javaJob("app", driver: "java", packages: packages, own: "/local/own"))
+      try await agent.submit("app", javaJob("app", packages: packages, own: "/local/own"))
       let running = try await agent.allocation(of: "app", being: "running")
       try await until("the JVM is up") { try await !agent.log(running, "app").isEmpty }
 
@@ -168,40 +167,16 @@ import Testing
     try fileNames(in: store).count { (try? Files.readLink("\(store)/\($0)/source")) == scratch.folder + "/root/opt" }
   }
 
-  @Test func ofEtcOnlyTheResolverFilesFollowTheHost() async throws {
-    try await Scratch.with { scratch in
-      try await scratch.shell(
-        "mkdir -m 755 etc; cp /etc/passwd /etc/group /etc/hosts etc; echo 1 >etc/other; echo nameserver 127.0.0.8 >etc/resolv.conf"
-      )
-      let mount: String = "mount --bind \(scratch.folder)/etc /etc; exec \"$@\""
-      let agent = try Agent(scratch, .both, launcher: ["/usr/bin/unshare", "-m", "sh", "-ec", mount, "sh"])
-      try await agent.start()
-
-      let script: String =
-        "until grep -q 127.0.0.99 /etc/resolv.conf; do sleep 0.1; done; echo new; until grep -q added /etc/hosts; do sleep 0.1; done; cat /etc/other"
-      try await agent.submit("app", shellJob("app", type: "batch", script: script))
-      let running = try await agent.allocation(of: "app", being: "running")
-
-      try await scratch.shell("echo 2 >etc/other; echo nameserver 127.0.0.99 >new; mv new etc/resolv.conf")
-      try await until("the task has the new server") { try await !agent.log(running, "app").isEmpty }
-      try await scratch.shell("echo 127.0.0.7 added >>etc/hosts")
-      #expect(try await agent.log(try await agent.allocation(of: "app", being: "complete"), "app") == "new\n1\n")
-    }
-  }
-
   /// A job that runs `Late`, and puts a template at `own`.
-  private func javaJob(_ name: String, driver: String, packages: String, own: String) -> String {
-    let config: String =
-      driver == "java"
-      ? "class = \"Late\"\nargs = [\"\(own)\"]"
-      : "command = \"/bin/sh\"\nargs = [\"-c\", \"java Late \(own)\"]"
-    return """
+  private func javaJob(_ name: String, packages: String, own: String) -> String {
+    """
       job "\(name)" {
         type = "batch"
         task "app" {
-          driver = "\(driver)"
+          driver = "java"
           config {
-            \(config)
+            class = "Late"
+            args  = ["\(own)"]
           }
           env {
             CLASSPATH = "\(packages)"
@@ -216,8 +191,8 @@ import Testing
       """
   }
 
-  @Test(arguments: [("java", false), ("exec", true)])
-  func aJVMKeepsItsRuntime(driver: String, hasOwnDataDisk: Bool) async throws {
+  @Test(arguments: [false, true])
+  func aJVMKeepsItsRuntime(hasOwnDataDisk: Bool) async throws {
     try await Scratch.with { scratch in
       let packages: String = scratch.folder + "/root/opt"
       try await install("jdk", version: 1, scratch)
@@ -228,24 +203,17 @@ import Testing
       let agent = try Agent(
         scratch, .both, settings: "plugin \"java\" {\n config {\n java_homes = [\"\(packages)/jdk\"]\n}\n}",
         clientSettings: chroot(scratch, at: scratch.folder + "/root", from: "root"),
-        launcher: hasOwnDataDisk ? ["/usr/bin/unshare", "-m", "sh", "-ec", mount, "sh"] : [],
-        copiesRuntimes: driver == "exec")
+        launcher: hasOwnDataDisk ? ["/usr/bin/unshare", "-m", "sh", "-ec", mount, "sh"] : [])
       try await agent.start()
       let data: String = "/proc/\(try agent.pid)/root\(agent.dataFolder)"
 
-      // Only a java task waits for the copy.
-      try await until("the runtime is copied") {
-        let copies = (try? fileNames(in: data + "/client/copies")) ?? []
-        return driver == "java" || copies.contains { Files.exists("\(data)/client/copies/\($0)/manifest") }
-      }
-
       for version in [1, 2] {
         if version == 2 { try await install("jdk", version: 2, scratch) }
-        // The directory above the runtime is bound, unless the job puts a file into it.
-        let own = driver == "java" ? "\(packages)/jdk-\(version)/lib/own" : "/local/own"
+        // The runtime is bound, unless the job puts a file into it.
+        let own = !hasOwnDataDisk ? "\(packages)/jdk-\(version)/lib/own" : "/local/own"
         try await agent.submit(
           "v\(version)",
-          javaJob("v\(version)", driver: driver, packages: packages, own: own))
+          javaJob("v\(version)", packages: packages, own: own))
         let running: Allocation = try await agent.allocation(of: "v\(version)", being: "running")
         try await until("the JVM is up") { try await !agent.log(running, "app").isEmpty }
       }

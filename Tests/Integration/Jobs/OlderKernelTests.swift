@@ -96,7 +96,7 @@ import Testing
       #expect(named.words == "host 0")
       let job: String = shellJob("kept", type: "batch", script: script, task: "user = \"daemon\"")
       let kept = try await Self.run(agent, "kept", job.replacing("config {", with: "config {\n userns = \"require\""))
-      #expect(kept.words == "own 65534")
+      #expect(kept.words == "own 0")
 
       // No container could start here, so none is placed.
       let node: Outcome = try await agent.serai("node", "status", "-self", "-verbose")

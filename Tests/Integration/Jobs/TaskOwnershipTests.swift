@@ -61,7 +61,7 @@ import Testing
       let passwd = "template {\n destination = \"etc/passwd\"\n data = \"app:x:4321:4321::/local:/bin/sh\\n\"\n}\n"
       let defined = try await output(
         "defined", on: agent, user: "app", task: passwd + template("secrets/key", "perms = \"600\""),
-        script: "cat secrets/key; stat -c %u . /etc/passwd")
+        script: "cat secrets/key; stat -Lc %u . /etc/passwd")
       #expect(defined == "text\n4321\n0\n")
       let mounted = try await output(
         "mounted", on: agent,
@@ -81,7 +81,7 @@ import Testing
         "accounts", on: agent, task: template("etc/passwd"),
         script: """
           exec 2>/dev/null
-          mv /etc /old || echo stays
+          mv /etc /old || mv /.job/etc /.job/old || echo stays
           echo more >> /etc/passwd || echo stays
           rm -f /etc/passwd || echo stays
           touch /etc/group || echo stays

@@ -82,14 +82,13 @@ final class Agent: Sendable {
 
   /// An agent that has not begun.
   /// - Parameter settings: more of the configuration file, in HCL.
-  /// - Parameter copiesRuntimes: leaves `copy_large_chroot` alone. By default each agent would copy the host's Java runtimes.
   /// - Parameter closed: leaves an agent in another network namespace with the default access, which asks for tokens.
   init(
     _ scratch: Scratch, _ role: Role, label: String = "agent", settings: String = "", clientSettings: String = "",
     serverSettings: String = "",
     dataFolder: String? = nil, ports: (http: UInt16, rpc: UInt16)? = nil, ownCgroup: Bool = false,
     namesCgroup: Bool = true, expect: Int = 1, environment: [String: String] = [:], on host: Host = Host(),
-    launcher: [String] = [], access: Access? = nil, copiesRuntimes: Bool = false, closed: Bool = false
+    launcher: [String] = [], access: Access? = nil, closed: Bool = false
   ) throws {
     self.access = access
     self.launcher = launcher
@@ -146,7 +145,6 @@ final class Agent: Sendable {
         enabled       = \(client)
         \(namesCgroup ? "cgroup_parent = \"\(cgroup)\"" : "")
         \(servers)
-        \(copiesRuntimes ? "" : Self.withoutCopies)
         \(clientSettings)
       }
       \(isOpen ? "acl { enabled = false }" : "")
@@ -181,16 +179,8 @@ final class Agent: Sendable {
 
   private var program: String { get throws { try otherProgram.withLock { $0 } ?? Programs.path("serai") } }
 
-  private static let withoutCopies = "copy_large_chroot = false"
-
   /// Starts the process.
   func launch() throws {
-    // Nomad refuses this option.
-    if otherProgram.withLock({ $0 != nil }) {
-      let text = try Files.readText("\(scratch.folder)/\(label).hcl")
-      try scratch.write("\(label).hcl", text.replacing(Self.withoutCopies, with: ""))
-    }
-
     let log = try FileDescriptor.open(logPath, [.writeOnly, .create, .append], permissions: 0o644)
     var command = try launcher + [program] + arguments
     if let namespace = host.namespace {

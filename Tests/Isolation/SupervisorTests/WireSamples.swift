@@ -23,7 +23,7 @@ enum WireSamples {
   static var root: Root {
     var usr = ChrootEntry("/usr")
     usr.bind = BindIDs(onlyOwner: nil, groups: [0, 7])
-    usr.overlaidDirectories = ["/usr/j"]
+    usr.writableDirectories = ["/usr/j"]
     usr.snapshots = ["/usr/b": "/s/2", "/usr/a": "/s/1"]
 
     var moved = ChrootEntry("/a", "/b")

@@ -111,8 +111,6 @@ class Cluster:
         (machine.configuration / "agent.hcl").write_text(text)
         if self.is_nomad:
             (machine.configuration / "quiet.hcl").write_text(quiet_nomad_configuration({}, "raw_exec"))
-        else:
-            (machine.configuration / "copies.hcl").write_text("client { copy_large_chroot = false }")
 
     def _prepare_servers(self) -> bool:
         api = self.leader().api

@@ -59,7 +59,6 @@ class Host:
               servers = ["{ADDRESS}"]
               network_interface = "eth0"
               cpu_total_compute = 100000
-              copy_large_chroot = false
               memory_total_mb = 100000
               options = {{ "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean" }}
               host_volume "shared" {{ path = "{folder}/shared" }}

@@ -4,9 +4,10 @@ public import Codec
 /// their line before a node has seen them. The drivers read the values; a test holds the two together.
 public enum DriverConfig {
   private static let isolation = [
-    "cap_add", "cap_drop", "cpu_hard_limit", "hugepages", "init", "io_weight", "ipc_mode", "mount", "no_new_privileges",
+    "cap_add", "cap_drop", "chroot_env", "cpu_hard_limit", "hugepages", "init", "io_weight", "ipc_mode", "mount",
+    "no_new_privileges",
     "oom_score_adj", "pid_mode", "readonly_root", "seccomp", "seccomp_log", "shm_size", "sysctl", "ulimit", "userns",
-    "work_dir",
+    "work_dir", "writable_dirs",
   ]
 
   /// The node attribute that is "true" where an option of the isolated drivers can be enforced, and else says why not.
@@ -39,7 +40,7 @@ public enum DriverConfig {
   }
 
   /// The keys whose values are lists of strings.
-  public static let lists: Set<String> = ["args", "cap_add", "cap_drop", "jvm_options"]
+  public static let lists: Set<String> = ["args", "cap_add", "cap_drop", "chroot_env", "jvm_options", "writable_dirs"]
 
   /// Keys of which a `config` block must have one.
   public static func required(by driver: String) -> [String] {

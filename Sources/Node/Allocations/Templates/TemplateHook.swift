@@ -1,4 +1,5 @@
 package import Codec
+package import Drivers
 internal import Lifecycle
 internal import Locks
 internal import Log
@@ -56,6 +57,11 @@ package final class TemplateHook: TaskHook {
     guard let dryRun else { return }
     results.laterFiles = dryRun.files
     if dryRun.lacksVariables { results.lacksVariables = true }
+  }
+
+  package func apply(to start: inout TaskStart, _ task: HookTask, in context: isolated any HookContext) {
+    let places: [TaskPlace] = task.spec.templates.compactMap { context.place(of: $0.destPath ?? "", in: task) }
+    start.renderedPaths = places.map { "/" + $0.names.joined(separator: "/") }
   }
 
   package func prepare(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) -> Readiness {

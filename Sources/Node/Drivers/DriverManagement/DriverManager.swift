@@ -45,7 +45,7 @@ package actor DriverManager {
       roots: TaskRoots.Settings(
         stateDirectory: configuration.stateDirectory,
         otherDirectories: Self.hiddenDirectories(configuration),
-        copiesLargeDirectories: configuration.copiesLargeChroot),
+        copiesLargeDirectories: configuration.copiesLargeChroot == true),
       prepare: { await Self.closeAgentPorts(configuration, log: log) })
     plugins = Self.makePluginManager(configuration, link: link, devices: devices, log: log)
     tasks = SupervisorTasks(link: link, log: self.log) { [plugins] in await plugins.endOrphan($0) }

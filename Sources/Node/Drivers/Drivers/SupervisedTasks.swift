@@ -63,21 +63,25 @@ public struct SupervisedTasks: Sendable {
 
   /// - Parameter notes: what users are told beside what the supervisor finds worth telling.
   /// - Parameter volumes: detached mounts for those of the sandbox that are handed over after the secrets.
-  /// - Parameter runtime: see `TaskRoots.prepare`.
+  /// - Parameter writable: see `RootLayout.Request`, also for `runtime`.
   func start(
-    _ task: TaskStart, sandbox: Sandbox, notes: [String] = [], volumes: [OpenFile] = [], runtime: String? = nil
+    _ task: TaskStart, sandbox: Sandbox, notes: [String] = [], volumes: [OpenFile] = [], writable: [String] = [],
+    runtime: String? = nil
   ) async throws(DriverError) -> TaskHandle {
     let files: [OpenFile] = volumes + (task.streams?.files ?? [])
     defer { withExtendedLifetime(files) {} }
     let allocation: String = task.directories.allocation
     let roots = preparesRoots && sandbox.root?.entries.isEmpty == false ? link.roots : nil
-    let resolved = await roots?.resolvingLinks(in: sandbox) ?? sandbox
-    let fitted: (sandbox: Sandbox, notes: [String]) = try await resolved.fittedToRoot(of: task)
+    let resolved = await roots?.resolvingEntries(of: sandbox)
+    let silence: [String] = (resolved?.host.silentMounts ?? []).map {
+      "The mount \($0) does not answer, and is left out"
+    }
+    let fitted: (sandbox: Sandbox, notes: [String]) = try await (resolved?.sandbox ?? sandbox).fittedToRoot(of: task)
     var sandbox: Sandbox = await fitted.sandbox.followingHost(around: [allocation, link.directory], except: allocation)
     sandbox = try await HostMemory.covered(in: sandbox, of: task)
     if task.resources.locksMemory { sandbox.allowLockingMemory(requestedBytes: task.resources.memoryBytes) }
     let limitNotes: [String] = try await sandbox.addKernelLimits(of: task)
-    var notes: [String] = try notes + fitted.notes + limitNotes + sandbox.confine(task)
+    var notes: [String] = try notes + silence + fitted.notes + limitNotes + sandbox.confine(task)
     let logs =
       task.logs.disabled || task.streams != nil
       ? nil
@@ -98,7 +102,10 @@ public struct SupervisedTasks: Sendable {
       throw DriverError(.system, "give the task its secrets: \(error)")
     }
 
-    if let prepared = await roots?.prepare(sandbox, for: spec.id, isStrict: task.isStrict, runtime: runtime) {
+    if let roots, let host = resolved?.host {
+      let request = RootLayout.Request(
+        isStrict: task.isStrict, writable: writable, rendered: task.renderedPaths, runtime: runtime)
+      let prepared = await roots.prepare(sandbox, for: spec.id, request, on: host)
       spec.sandbox = prepared.sandbox
       notes += prepared.notes
     }
@@ -106,11 +113,17 @@ public struct SupervisedTasks: Sendable {
     do throws(SupervisorError) {
       let status = try await link.start(
         spec, mounts: (secrets.map { [$0.number] } ?? []) + files.map { $0.descriptor.number })
-      return TaskHandle(
+      var handle = TaskHandle(
         driver: driver, id: spec.id, pid: Int(status.pid), startedAt: Timestamp(nanoseconds: status.startedNanoseconds),
         memoryBytes: Int(clamping: sandbox.limits.memoryBytes ?? 0), notes: notes + status.notes)
+      if roots != nil, !sandbox.isRootReadOnly, let logs {
+        handle.state[ReadOnlyAdvice.logsKey] = "\(logs.directory)/\(logs.task)"
+      }
+      return handle
     } catch {
-      throw await Self.diagnosed(error, of: sandbox)
+      // The diagnosis would wait for such a mount.
+      guard !silence.isEmpty else { throw await Self.diagnosed(error, of: sandbox) }
+      throw DriverError(.system, ([error.message] + silence).joined(separator: ". "))
     }
   }
 
@@ -119,7 +132,11 @@ public struct SupervisedTasks: Sendable {
       guard let exit = try await link.wait(for: handle.id) else {
         throw SupervisorError(.notFound, "the supervisor knows no task \(handle.id)")
       }
-      return outcome(exit, memoryBytes: handle.memoryBytes, resizedTo: await link.memoryLimits[handle.id])
+      var outcome = outcome(exit, memoryBytes: handle.memoryBytes, resizedTo: await link.memoryLimits[handle.id])
+      if outcome.message.isEmpty, exit.exitCode != 0, exit.signal == 0, await ReadOnlyAdvice.applies(to: handle) {
+        outcome.message = ReadOnlyAdvice.text
+      }
+      return outcome
     } catch {
       throw Self.error(error)
     }

@@ -224,6 +224,8 @@ public struct TaskStart: Sendable {
   public var devices: [DeviceNode] = []
   /// `NAME=directory`: where the loader and the shell find what its devices need; see `Sandbox.searchPaths`.
   public var searchPaths: [String] = []
+  /// The destinations of its templates, as paths in its root.
+  public var renderedPaths: [String] = []
   /// What its NVIDIA GPUs need in its root.
   public var gpuDriver: NVIDIADriver?
   /// The names of variables that may hold secrets, which the driver must not write to a disk.

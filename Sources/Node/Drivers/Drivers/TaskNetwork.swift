@@ -14,6 +14,8 @@ public struct TaskNetwork: Equatable, Sendable {
   public var sharedHostsFile: String?
   /// A file of the host that the task sees as `/etc/resolv.conf`; nil leaves what its root has.
   public var resolverFile: String?
+  /// Copies of those two where the host has links, by their paths in the task.
+  public var linkedFiles: [String: String] = [:]
 
   /// The host's network.
   public init() {}
@@ -37,6 +39,8 @@ extension Sandbox {
       namespaces.insert(.mount)
       mounts.append(.bind(file, at: target, readOnly: true))
     }
+    guard root != nil else { return }
+    mounts += task.network.linkedFiles.sorted { $0.key < $1.key }.map { .bind($0.value, at: $0.key, readOnly: true) }
   }
 }
 

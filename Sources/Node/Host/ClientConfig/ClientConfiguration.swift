@@ -132,7 +132,7 @@ public struct ClientConfiguration: Sendable {
   public var oomKillsTask: Bool = false
   /// Where the host's lxcfs is mounted, whose files isolated tasks get in /proc (`lxcfs_dir`); empty for none.
   public var lxcfsDirectory: String = ""
-  /// `copy_large_chroot`: true copies every directory of `chroot_env`, and false copies no Java runtime in the background.
+  /// `copy_large_chroot`: true copies every directory of `chroot_env`.
   public var copiesLargeChroot: Bool?
   /// Whether the node gets no work after its first registration, until an operator makes it eligible (`default_ineligible`).
   public var startsIneligible: Bool = false

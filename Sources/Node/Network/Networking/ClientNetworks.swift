@@ -182,6 +182,23 @@ package final class ClientNetworks: Sendable {
     return result
   }
 
+  /// Copies a file of the host that is a link, because the link may lead out of what tasks see.
+  /// - Returns: where a task needs the copy; nil for a file that is no link.
+  func copyIfLinked(_ path: String, to copy: String) async throws(ClientError) -> String? {
+    try await pool.run { () throws(ClientError) in
+      guard let link = try? Files.readLink(path), let text = try? Files.readText(path) else { return nil }
+      _ = try Self.write(text, to: copy)
+
+      // Resolvers keep their files in /run. A copy there leaves the task's /etc a plain bind; any other covers the link.
+      let end: String = link.hasPrefix("../") ? String(link.dropFirst("..".count)) : link
+      guard end.hasPrefix("/run/"), !end.pathSegments.contains(where: { $0 == "." || $0 == ".." }) else { return path }
+
+      let hasNoFurtherLink: Bool =
+        (try? FileDescriptor.open("/", [.path]).open(beneath: "." + end, [.path]).status()) != nil
+      return hasNoFurtherLink ? end : path
+    }
+  }
+
   /// Relays the queries of a task that an earlier agent started.
   func resumeRelay(for files: ResolverFiles) async {
     guard files.network != nil else { return }
@@ -195,6 +212,12 @@ package final class ClientNetworks: Sendable {
         do {
           let hasOwnFile = Files.exists(file.path)
           if hasOwnFile { try file.rewrite(as: try resolver(files, host: host) ?? host.text) }
+
+          // A container's is its own to change.
+          let hosts: MountedResolverFile = .init(path: Files.parent(of: file.path) + "/hosts")
+          if !files.request.hasImageRoot, Files.exists(hosts.path), let text = try? Files.readText("/etc/hosts") {
+            try hosts.rewrite(as: try files.hosts { text } ?? text)
+          }
 
           // A task that got no file has the one in its snapshot of the host.
           for path in (hasOwnFile ? [] : ["/etc/resolv.conf"]) + ["/etc/hosts"] {

@@ -30,8 +30,20 @@ package final class ResolverHook: TaskHook {
     // A file that the job renders itself wins.
     guard task.driver.capabilities.isolation == .image, !files.request.hasImageRoot else { return }
     let rendered: [TaskPlace] = task.spec.templates.compactMap { context.place(of: $0.destPath ?? "", in: task) }
-    if rendered.contains(TaskPlace(names: ["etc", "hosts"])) { network.hostsFile = nil }
-    if rendered.contains(TaskPlace(names: ["etc", "resolv.conf"])) { network.resolverFile = nil }
+    for (name, file) in [("hosts", \TaskNetwork.hostsFile), ("resolv.conf", \.resolverFile)] {
+      if rendered.contains(TaskPlace(names: ["etc", name[...]])) {
+        network[keyPath: file] = nil
+      } else if network[keyPath: file] == nil {
+        let copy: String = "\(folder)/\(name)"
+        do throws(ClientError) {
+          if let target = try await networks.copyIfLinked("/etc/\(name)", to: copy) {
+            network.linkedFiles[target] = copy
+          }
+        } catch {
+          throw .setup(error.message)
+        }
+      }
+    }
   }
 
   package func restore(_ task: HookTask, pid: Int, in context: isolated any HookContext) async {

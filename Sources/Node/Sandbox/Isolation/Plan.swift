@@ -222,11 +222,13 @@ public struct Plan: Sendable, Equatable {
     // An upper layer costs more than all other mounts together, so an overlay that cannot be written gets none.
     // Unmounting an overlay with an upper layer also syncs the whole disk. Nearly every host has places for the resolver
     // files, so the child adds that layer for them only where one is missing.
-    let placed: [Mount] = sandbox.mounts.filter { !($0.isResolverFile && isNobody && sandbox.userNamespace != nil) }
+    let placed: [Mount] = sandbox.mounts.filter { mount in
+      !((mount.isResolverFile || mount.target.hasSuffix("resolv.conf")) && isNobody && sandbox.userNamespace != nil)
+    }
     steps += root.entries.map { entry in
-      // A mount of the job's below it may need a place that the host's directory does not have.
+      // A mount of the job's below it may need a place that the host's directory does not have, and a template needs a link.
       let isReadOnly =
-        sandbox.cannotWrite(in: entry)
+        sandbox.cannotWrite(in: entry) && entry.renderedTargets.isEmpty
         && !placed.contains { $0.target.hasPrefix(entry.target + "/") }
       return .chrootEntry(
         entry, layers: root.layersDirectory, readOnly: isReadOnly, reader: sandbox.user ?? "root")
@@ -524,7 +526,8 @@ public struct Plan: Sendable, Equatable {
     for entry in root.entries {
       try checkPath("root.entries.source", entry.source)
       for path in entry.snapshots.values { try checkPath("root.entries.snapshots", path) }
-      for path in entry.overlaidDirectories { try checkPath("root.entries.overlaidDirectories", path) }
+      for path in entry.writableDirectories { try checkPath("root.entries.writableDirectories", path) }
+      for path in entry.renderedTargets { try checkTarget("root.entries.renderedTargets", path) }
       for path in entry.hiddenTargets { try checkTarget("root.entries.hiddenTargets", path) }
       try checkTarget("root.entries.target", entry.target)
     }

@@ -245,8 +245,10 @@ public struct ChrootEntry: Sendable, Equatable, Hashable {
   public var snapshots: [String: String] = [:]
   /// Asks for a read-only bind with these ids. Without them, or where no such bind is possible, it is an overlay.
   public var bind: BindIDs?
-  /// Directories of the host below `source` that get overlays of their own.
-  public var overlaidDirectories: [String] = []
+  /// Directories of the host that get a writable overlay, and belong to the task's user: `source`, or real paths below it.
+  public var writableDirectories: [String] = []
+  /// The job's files below `target` that the agent may replace while the task runs.
+  public var renderedTargets: [String] = []
   /// Directories and files below `target` that appear empty.
   public var hiddenTargets: [String] = []
 
@@ -415,7 +417,10 @@ extension Sandbox {
   /// Whether the task is "nobody", and the job gives it no way to be or do more.
   public var staysNobody: Bool { (user == "nobody" || user == "65534") && gainsNoPrivileges }
   /// Whether an entry is read-only whatever its files' modes are. "nobody" owns nothing in the host's system directories.
-  public func cannotWrite(in entry: ChrootEntry) -> Bool { isRootReadOnly || (entry.isSystemDirectory && staysNobody) }
+  public func cannotWrite(in entry: ChrootEntry) -> Bool {
+    if entry.writableDirectories.contains(entry.source) { return false }
+    return isRootReadOnly || entry.bind != nil || (entry.isSystemDirectory && staysNobody)
+  }
   /// Whether the network namespace is not the host's.
   public var hasOwnNetwork: Bool { networkNamespace != nil || namespaces.contains(.network) }
   /// Whether an isolated task sees the host's processes and is one of the host's users: then its user's processes are kept

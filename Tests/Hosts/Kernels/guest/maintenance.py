@@ -20,11 +20,11 @@ def install_package(version, program):
 
 
 def package_upgrade():
-    """A running task keeps its /etc. In /usr, a bind shows the new files, and an overlay keeps the files that are in use."""
-    through_bind, through_overlay = "1 2 only-2 true", "1 1 only-2 sleep"
-    # A bind needs idmapped mounts, and a user who cannot write there.
-    has_binds = not os.uname().release.startswith("5.10.")
-    views = {"nobody": through_bind if has_binds else through_overlay, "root": through_overlay}
+    """A bind shows the new files. With overlays a task keeps its /etc, and the files in /usr that are in use."""
+    through_bind, through_overlay = "2 2 only-2 true", "1 1 only-2 sleep"
+    # A bind needs idmapped mounts. Where overlays refuse those, only nobody has ids of its own.
+    release = tuple(int(part) for part in os.uname().release.split(".")[:2])
+    views = {user: through_bind if release >= since else through_overlay for user, since in (("nobody", (5, 12)), ("root", (5, 19)))}
 
     install_package(1, "sleep")
     script = f"exec 5<{FOLDER}/held; {FOLDER}/program 1d & while :; do {LOOK}; sleep 3; done"

@@ -108,7 +108,7 @@ def expect_own_ids(allocation, found):
 
 
 def exec_as(user):
-    allocation = run(f"exec-{user}", task("exec", PROBE, user=user))
+    allocation = run(f"exec-{user}", task("exec", PROBE, user=user, config={"writable_dirs": ["/etc"]}))
     is_root = user == "root"
     expect_own_ids(allocation, expect_facts(allocation, uid="0" if is_root else "65534", write_etc="yes" if is_root else "no", **WALLS))
     require(not os.path.exists("/etc/probe"), "the task wrote to the host's /etc")

@@ -12,6 +12,9 @@ extension IsolatedTasks {
     let unknownUser: MissingInput? = usesHostsAccounts(task, expected) ? try await task.missingUserOnHost() : nil
 
     let sandbox: Sandbox = outline(of: task, command: command, config: config)
+    // The check would wait for such a mount. The start does without it, and names it.
+    guard await MountProbe.shared.look(around: entries(for: config)).silent.isEmpty else { return [] }
+
     return await StartCheck.run(sandbox, expecting: expected) { check in
       let user: MissingInput? = unknownUser.map { check.missing($0.problem, at: [Accounts.passwdPath]) }
       return [user] + config.mounts.map(check.source) + [check.workingDirectory, more(check)]
@@ -33,7 +36,7 @@ extension IsolatedTasks {
     sandbox.command.environment = task.environment
     sandbox.command.workingDirectory = config.workingDirectory
     sandbox.root = Root(
-      taskDirectory: task.directories.task, layersDirectory: task.directories.layers, entries: settings.chroot)
+      taskDirectory: task.directories.task, layersDirectory: task.directories.layers, entries: entries(for: config))
 
     let secrets: Mount = .init(source: .handedOver, target: "/secrets", attributes: [.noExecute])
     sandbox.mounts = task.directories.secretsMount == nil ? [] : [secrets]

@@ -21,7 +21,7 @@ struct IsolatedTasks: Sendable {
     command.workingDirectory = config.workingDirectory
     var sandbox = Sandbox(command: command)
     sandbox.root = Root(
-      taskDirectory: task.directories.task, layersDirectory: task.directories.layers, entries: settings.chroot,
+      taskDirectory: task.directories.task, layersDirectory: task.directories.layers, entries: entries(for: config),
       stagingDirectory: task.directories.staging)
     sandbox.isRootReadOnly = config.isRootReadOnly
     sandbox.user = try user(of: task)
@@ -73,6 +73,12 @@ struct IsolatedTasks: Sendable {
     sandbox.limits = try limits(of: task, config)
     sandbox.sharedMemoryBytes = config.sharedMemoryBytes ?? task.resources.sharedMemoryBytes
     return sandbox
+  }
+
+  /// The node's `chroot_env`, as far as the job wants it.
+  func entries(for config: IsolationConfig) -> [ChrootEntry] {
+    settings.chroot.filter { config.chroot?.contains(where: $0.target.isWithin) ?? true }
+      .map { ChrootEntry($0.source, $0.target.normalizedPath) }
   }
 
   func limits(of task: TaskStart, _ config: IsolationConfig) throws(DriverError) -> CgroupLimits {
@@ -158,7 +164,12 @@ struct IsolatedTasks: Sendable {
 
   /// What users are told when a task is started.
   func notes(of task: TaskStart, _ config: IsolationConfig) throws(DriverError) -> [String] {
-    try userIDs(of: task, config).notes
+    let unknown: [String] = (config.chroot ?? []).filter { path in
+      !settings.chroot.contains { $0.target.isWithin(path) }
+    }
+    let offered: String = settings.chroot.map(\.target).joined(separator: ", ")
+    return try userIDs(of: task, config).notes
+      + unknown.map { "chroot_env: \($0) is none of this node's entries (\(offered))" }
   }
 
   /// Capabilities by which any user of the host can become root, or do with root's files what root can.

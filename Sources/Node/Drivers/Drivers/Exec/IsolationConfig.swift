@@ -24,6 +24,10 @@ struct IsolationConfig {
   var oomScoreAdjustment: Int32?
   var userIDs = UserIDs.auto
   var isRootReadOnly = false
+  /// The targets of the node's `chroot_env` that the task gets; nil for all.
+  var chroot: [String]?
+  /// The directories of which the task gets a private copy.
+  var writableDirectories: [String] = []
   var sysctls: [Sysctl] = []
   /// Capabilities that the job asks for by name: also a user other than root gets them.
   var addedCapabilities: [String] = []
@@ -77,8 +81,23 @@ struct IsolationConfig {
           + "sys_nice")
     }
     isRootReadOnly = decoder.bool("readonly_root") ?? false
+    chroot = Self.directories("chroot_env", &decoder)
+    writableDirectories = Self.directories("writable_dirs", &decoder) ?? []
+    if isRootReadOnly && !writableDirectories.isEmpty { decoder.refuse("give either readonly_root or writable_dirs") }
     sysctls = decoder.sysctls()
     userIDs(&decoder, settings)
+  }
+
+  private static func directories(_ key: String, _ decoder: inout ConfigDecoder) -> [String]? {
+    let paths: [String]? = decoder.strings(key)
+    for path in paths ?? []
+    where !path.isAbsolutePath || path.pathSegments.contains("..") || path.utf8.contains(0)
+      || path.normalizedPath == "/" || path.normalizedPath.isOfRuntime
+    {
+      decoder.refuse(
+        "\(key): \(path.debugDescription) must be an absolute path below \"/\", outside /dev, /proc and /sys")
+    }
+    return paths?.map(\.normalizedPath)
   }
 
   private mutating func userIDs(_ decoder: inout ConfigDecoder, _ settings: IsolationSettings) {

@@ -16,6 +16,8 @@ public struct JavaDriver: SupervisedDriver {
   private let runtimes: JavaRuntimes
   /// Where a handle keeps the runtime that its task started with. The node's default may change meanwhile.
   private static let homeKey: String = "java_home"
+  /// Otherwise `jcmd` asks the JVM to listen by creating a file in its root, which the host's root cannot do among mapped ids.
+  private static let attachOption: String = "-XX:+StartAttachListener"
 
   /// A driver that starts its tasks through `link`.
   /// - Parameter homes: directories of Java runtimes beside those in PATH and /usr/lib/jvm; the first is the default.
@@ -29,7 +31,8 @@ public struct JavaDriver: SupervisedDriver {
   public func fingerprint() async -> DriverFingerprint {
     if let problem = isolation.settings.problem { return .absent(problem) }
     let found = await runtimes.all()
-    tasks.link.roots?.noteRuntimes(found.map(\.home))
+    // The copy of a runtime goes when the host has upgraded it.
+    tasks.link.roots?.snapshots.scheduleSweep()
     guard let first = found.first else {
       return .absent("no Java runtime in PATH, in /usr/lib/jvm or in the plugin's java_homes: install one")
     }
@@ -77,7 +80,8 @@ public struct JavaDriver: SupervisedDriver {
     let notes: [String] = try isolation.notes(of: task, config.isolation)
     let home: String = JavaRuntime.home(ofProgram: sandbox.command.name)
 
-    var handle: TaskHandle = try await tasks.start(task, sandbox: sandbox, notes: notes, runtime: home)
+    var handle: TaskHandle = try await tasks.start(
+      task, sandbox: sandbox, notes: notes, writable: config.isolation.writableDirectories, runtime: home)
     handle.state[Self.homeKey] = home
     return handle
   }
@@ -99,10 +103,10 @@ public struct JavaDriver: SupervisedDriver {
     var task = task
     task.environment = JavaEnvironment.adding(home: runtime.home, to: task.environment)
     let heap = JavaHeap.option(for: task.resources, options: config.options, environment: task.environment)
-    let arguments = (heap.map { [$0] } ?? []) + config.arguments
+    let arguments = (heap.map { [$0] } ?? []) + [Self.attachOption] + config.arguments
     var sandbox = try isolation.sandbox(
       for: task, command: Command(runtime.program, arguments: arguments), config: config.isolation)
-    let isThere = isolation.settings.chroot.contains { entry in
+    let isThere = isolation.entries(for: config.isolation).contains { entry in
       entry.source == entry.target && (runtime.home == entry.source || runtime.home.hasPrefix(entry.source + "/"))
     }
     if !isThere { sandbox.root?.entries.append(ChrootEntry(runtime.home)) }

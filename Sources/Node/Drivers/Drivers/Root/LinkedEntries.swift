@@ -38,6 +38,9 @@ extension Root {
     let real = entry.source.realPath
     if Self.kernelDirectories.contains(where: real.isWithin) { return entry }
 
+    // The job's files cannot lie in a link.
+    if entry.hasJobFiles(in: taskDirectory) { return ChrootEntry(real, entry.target) }
+
     let destination = (text.isAbsolutePath ? text : "\(Files.parent(of: entry.target))/\(text)").normalizedPath
     let others = entries.filter { $0 != entry }
     let leadsToTarget = others.contains { other in
@@ -65,7 +68,7 @@ extension Root {
 
 extension ChrootEntry {
   /// The host's path for a path in the task; nil if that lies outside of this entry.
-  fileprivate func hostPath(of path: String) -> String? {
+  func hostPath(of path: String) -> String? {
     path.path(below: target).map { "\(source)/\($0)".normalizedPath }
   }
 }

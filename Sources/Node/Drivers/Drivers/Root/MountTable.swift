@@ -4,12 +4,22 @@ internal import Linux
 /// The host's mounts at one moment. Paths have no symbolic links. Calls block.
 struct MountTable {
   private static let imageTypes: Set<String> = ["erofs", "iso9660", "squashfs"]
+  private static let localTypes: Set<String> = ["overlay", "ramfs", "tmpfs", "zfs"]
 
   /// Empty without /proc, where no task can start.
   private let mounts: [Proc.MountInfo] = (try? Proc.mounts()) ?? []
 
   func mountPoints(below directory: String) -> [String] {
     Set(mounts.map(\.target).filter { $0.lies(below: directory) }).sorted()
+  }
+
+  /// The mount points in, at or above these paths whose files come from a server or a program.
+  func servedMountPoints(around paths: [String]) -> Set<String> {
+    let served = mounts.filter { mount in
+      !mount.source.hasPrefix("/dev/") && !Self.localTypes.contains(mount.type)
+        && !Mount.kernelFileSystems.contains(mount.type) && mount.target != "/"
+    }
+    return Set(served.map(\.target).filter { point in paths.contains { point.isWithin($0) || $0.isWithin(point) } })
   }
 
   /// Whether a path is a directory whose files an upgrade could change.

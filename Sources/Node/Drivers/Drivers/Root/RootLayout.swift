@@ -3,14 +3,11 @@ internal import Linux
 
 /// Decides how a task sees each directory of the host. Calls block.
 ///
-/// An overlay keeps a task from the host's locks and takes its writes. But it caches names, so on live files it mixes old and new
-/// ones after a package upgrade. A directory therefore gets the first of these forms that fits:
+/// A directory is a read-only bind, through which the task sees upgrades as a process of the host does. Snapshots cover what the
+/// job wants to write in, and the runtime of a `java` task, because a JVM opens parts of it long after its start.
 ///
-/// 1. An overlay on a snapshot: /etc, which is small, and with `copy_large_chroot` every directory.
-/// 2. A read-only bind, if the task could not write there anyway. It sees upgrades as a process of the host does.
-/// 3. An overlay on the live files.
-///
-/// In the last two, snapshots cover the Java runtimes, because a JVM opens parts of its runtime long after its start.
+/// A bind shares the host's locks, and needs ids of the task's own. Where that rules it out, the directory is an overlay: on a
+/// snapshot for /etc, and with `copy_large_chroot` for every directory, and otherwise on the live files.
 struct RootLayout {
   /// A snapshot that the task should get.
   struct Need {
@@ -19,133 +16,155 @@ struct RootLayout {
     /// The key in the entry's `snapshots`.
     let name: String
     let source: SnapshotSource
-    /// Otherwise the task starts without a snapshot that is not ready.
-    var isAwaited: Bool = true
-    /// A directory that must be an overlay for the snapshot to stay in place.
-    var anchor: String?
   }
 
-  /// The resolver's directories are here because /etc/resolv.conf may be a link into them.
-  private static let configurationDirectories: [String] = ["/etc", "/run/resolvconf", "/run/systemd/resolve"]
+  /// What a task asks of its root.
+  struct Request {
+    var isStrict: Bool = false
+    /// The paths of `writable_dirs`.
+    var writable: [String] = []
+    /// The paths of its templates.
+    var rendered: [String] = []
+    /// The Java runtime that it keeps.
+    var runtime: String?
+  }
+
   /// A task that held a lock in one of them would stop the host's upgrades.
   private static let packageDatabases: [String] = [
     "/lib/apk/db", "/usr/lib/apk/db", "/usr/lib/sysimage", "/usr/share/rpm", "/var/cache/apt", "/var/cache/debconf",
     "/var/cache/dnf", "/var/lib/apt", "/var/lib/dnf", "/var/lib/dpkg", "/var/lib/pacman", "/var/lib/rpm",
   ]
   /// They hold much more than Java, even where they have a `bin/java` or a runtime directly in them.
-  static let generalDirectories: Set<String> = ["/", "/usr", "/usr/lib", "/usr/lib64", "/usr/local", "/usr/share"]
+  private static let generalDirectories: Set<String> = [
+    "/", "/usr", "/usr/lib", "/usr/lib64", "/usr/local", "/usr/share",
+  ]
 
   private(set) var sandbox: Sandbox
+  /// What users are told.
+  private(set) var notes: [String] = []
+  private(set) var needs: [Need] = []
   private let root: Root
   private let user: RootUser
   private let host: HostView
   /// The index of each entry that is a directory, and its path on the host without symbolic links.
   private let directories: [(index: Int, path: String)]
 
-  init(of sandbox: Sandbox, root: Root, on host: HostView) {
+  /// - Parameter canMap: whether the file system of a directory can map ids.
+  init(
+    of sandbox: Sandbox, root: Root, for request: Request, on host: HostView, copiesEverything: Bool = false,
+    canMap: (String) -> Bool = { _ in true }
+  ) {
     self.sandbox = sandbox
     self.root = root
     self.host = host
     user = RootUser(of: sandbox, root: root)
     directories = root.entries.enumerated().filter(\.element.source.isDirectory).map { ($0, $1.source.realPath) }
-  }
 
-  /// Chooses each entry's form, and returns the snapshots that those of the first form need.
-  mutating func chooseForms(copiesEverything: Bool, isStrict: Bool, survey: WriteSurvey) -> [Need] {
-    var needs: [Need] = []
+    for target in request.writable { makeWritable(target) }
+    let mayBind = sandbox.userNamespace != nil && !request.isStrict && !copiesEverything
 
     for (index, path) in directories {
       let entry = root.entries[index]
+      let isConfiguration = entry.target == "/etc" || path.isWithin("/etc")
       var hidden = host.hiddenPaths(below: path)
-      let isConfiguration = entry.target == "/etc" || Self.configurationDirectories.contains(where: path.isWithin)
 
-      if copiesEverything || isConfiguration {
-        // A mount below /etc may be there to keep its files off the disk.
-        let copied = [path] + (copiesEverything ? host.mountPoints(below: path) : [])
-        needs += copied.filter(host.mounts.isChangeableDirectory).map { directory in
-          let source =
-            isConfiguration
-            ? SnapshotSource(directory, .configuration, reader: user.reader, on: host)
-            : SnapshotSource(directory, .directory, on: host)
-          return Need(entry: index, name: directory == path ? entry.source : directory, source: source)
-        }
-      } else if !isStrict && canBind(entry, at: path, survey: survey) {
-        sandbox.root?.entries[index].bind = user.bindIDs
+      // Without mapped ids the child would make an overlay on the live files, which change too often in /etc.
+      if mayBind && canBind(index, at: path) && (!isConfiguration || canMap(path)) {
+        self.sandbox.root?.entries[index].bind = user.bindIDs
+        for file in hidden { copyDirectory(around: file, in: index, at: path) }
         hidden += Self.packageDatabases.filter { $0.lies(below: path) && $0.isDirectory && $0.realPath == $0 }
+      } else if copiesEverything || isConfiguration {
+        // A mount below /etc may be there to keep its files off the disk.
+        for directory in [path] + (copiesEverything ? host.mountPoints(below: path) : []) {
+          let (kind, reader): (SnapshotSource.Kind, Account?) =
+            isConfiguration ? (.configuration, user.reader) : (.directory, nil)
+          need(directory, kind, reader: reader, in: index, at: path)
+        }
       }
 
+      if let home = request.runtime, home.isWithin(path), !Self.generalDirectories.contains(home),
+        !needs.contains(where: { $0.entry == index && $0.name == entry.source })
+      {
+        need(home, .runtime, reader: nil, in: index, at: path)
+      }
+
+      hidden += host.silentMounts.filter { $0.lies(below: path) }
       let targets = hidden.compactMap { $0.path(below: path) }.map { "\(entry.target)/\($0)" }
-      sandbox.root?.entries[index].hiddenTargets = targets
+      self.sandbox.root?.entries[index].hiddenTargets = targets
+      self.sandbox.root?.entries[index].renderedTargets = request.rendered.filter { $0.lies(below: entry.target) }
     }
 
-    if sandbox.root?.entries.contains(where: { $0.bind != nil }) == true { sandbox.deniedUserIDs += user.otherUserIDs }
-    return needs
+    let hasBind = self.sandbox.root?.entries.contains { $0.bind != nil } == true
+    if hasBind { self.sandbox.deniedUserIDs += user.otherUserIDs }
   }
 
-  private func canBind(_ entry: ChrootEntry, at path: String, survey: WriteSurvey) -> Bool {
-    guard sandbox.userNamespace != nil, let reader = user.reader else { return false }
+  private func canBind(_ index: Int, at path: String) -> Bool {
+    guard let entry = sandbox.root?.entries[index], !entry.writableDirectories.contains(entry.source) else {
+      return false
+    }
     if Self.packageDatabases.contains(where: path.isWithin) { return false }
-    if entry.hasJobFiles(in: root.taskDirectory) { return false }
 
-    // A mount needs a mount point, and on a bind it would vanish when the host replaces that.
-    if sandbox.mounts.contains(where: { $0.target.lies(below: entry.target) }) { return false }
-    if sandbox.cannotWrite(in: entry) { return true }
-
-    // A bind would hide what the task wrote before a restart. At a first start the layer does not exist.
+    // A bind would hide what the task wrote into an overlay before a restart. At a first start the layer does not exist.
     let written = try? FileDescriptor.open(root.upperLayer(at: entry.target), [.readOnly, .directory]).entries(limit: 1)
-    if written?.isEmpty == false { return false }
-
-    let holdsOtherEntry = root.entries.contains { $0.target.lies(below: entry.target) }
-    return user.isFixed && !holdsOtherEntry && !survey.mayWrite(reader, in: path)
+    return written?.isEmpty != false
   }
 
-  /// Returns the snapshots of the Java runtimes that the task would otherwise see live.
-  /// - Parameter ownRuntime: the runtime of a `java` task.
-  mutating func placeRuntimes(_ homes: [String], ownRuntime: String?) -> [Need] {
-    var needs: [Need] = []
-    let entries = sandbox.root?.entries ?? []
+  /// Asks for a snapshot of a directory at or below `path`, which is that of an entry.
+  private mutating func need(
+    _ directory: String, _ kind: SnapshotSource.Kind, reader: Account?, in index: Int, at path: String
+  ) {
+    let name = directory == path ? root.entries[index].source : directory
+    if needs.contains(where: { $0.entry == index && $0.name == name }) { return }
 
-    for (index, path) in directories {
-      let entry = entries[index]
-      guard entry.snapshots[entry.source] == nil else { continue }
-
-      for home in homes {
-        guard let relative = home.path(below: path), let source = SnapshotSource(runtime: home, on: host) else {
-          continue
-        }
-        if relative.isEmpty {
-          needs.append(Need(entry: index, name: entry.source, source: source, isAwaited: home == ownRuntime))
-          continue
-        }
-
-        // What the task has written into the runtime before a restart stays visible, in whichever layer it is.
-        if Files.exists("\(root.upperLayer(at: entry.target))/\(relative)") { continue }
-        if Files.exists(root.upperLayer(at: "\(entry.target)/\(relative)")) {
-          sandbox.root?.entries[index].overlaidDirectories.append(home)
-        }
-
-        // When the host removes a directory, the kernel detaches what is mounted on it, but not through an overlay.
-        let parent = Files.parent(of: home)
-        let isAnchored = entry.bind != nil && (home == ownRuntime || !Self.generalDirectories.contains(parent))
-        var need = Need(entry: index, name: home, source: source, isAwaited: home == ownRuntime)
-        if isAnchored { need.anchor = parent == path ? entry.source : parent }
-        needs.append(need)
-      }
+    // Copying looks at the mount points, too.
+    if host.silentMounts.contains(where: { $0.isWithin(directory) || directory.isWithin($0) }) {
+      return notes.append("No snapshot of \(name) is made while a mount there does not answer")
     }
-    return needs
+    guard host.mounts.isChangeableDirectory(directory) else { return }
+    needs.append(Need(entry: index, name: name, source: SnapshotSource(directory, kind, reader: reader, on: host)))
+  }
+
+  /// The cover of an agent's file goes away when the host replaces the file. If the task could then read it, it gets the
+  /// directory as a snapshot.
+  private mutating func copyDirectory(around file: String, in index: Int, at path: String) {
+    let parent = Files.parent(of: file)
+    guard let status = try? FileStatus.of(file), status.kind == .regular, let name = file.pathSegments.last,
+      let directory = try? OpenFile(FileDescriptor.open(parent, [.path, .directory])),
+      user.reader?.mayHave(.read, to: ExactPath(String(name)), in: directory.descriptor, status: status) == true
+    else { return }
+
+    need(parent, .configuration, reader: user.reader, in: index, at: path)
+    notes.append("The task does not see changes in \(parent), because the agent's \(name) there is open to its user")
+  }
+
+  /// Gives the task a private copy of the directory at one of its paths.
+  private mutating func makeWritable(_ target: String) {
+    let holder = root.entries.filter { target.isWithin($0.target) }.max { $0.target.count < $1.target.count }
+    let source = holder?.hostPath(of: target)
+    if let source, host.silentMounts.contains(where: source.isWithin) { return }
+
+    guard let real = source?.realPath, real.isDirectory else {
+      guard holder?.source.isDirectory != false, source.map({ Files.exists($0) }) != true else {
+        return notes.append("writable_dirs: \(target) is a file, or lies behind a link and does not exist")
+      }
+      do { try root.makeOwnDirectory(target) } catch { notes.append("writable_dirs: \(error)") }
+      return
+    }
+
+    // A link may lead to another entry, as /lib does, or to what the task must not see.
+    let shown = directories.filter { real.isWithin($0.path) }
+    guard let (index, path) = shown.first(where: { root.entries[$0.index] == holder }) ?? shown.last,
+      !host.hiddenPaths(below: path).contains(where: real.isWithin)
+    else { return notes.append("writable_dirs: \(target) is no directory that this node shows to tasks") }
+
+    sandbox.root?.entries[index].writableDirectories.append(real == path ? root.entries[index].source : real)
+    need(real, .directory, reader: user.reader, in: index, at: path)
   }
 
   /// Shows a snapshot in the place of its directory.
   mutating func meet(_ need: Need, with snapshot: StoredSnapshot) {
     sandbox.root?.entries[need.entry].snapshots[need.name] = snapshot.files
     if need.source.kind == .configuration { uncoverOmissions(of: need) }
-    guard let anchor = need.anchor else { return }
-
-    if anchor == root.entries[need.entry].source {
-      sandbox.root?.entries[need.entry].bind = nil
-    } else {
-      sandbox.root?.entries[need.entry].overlaidDirectories.append(anchor)
-    }
   }
 
   /// What a snapshot leaves out needs no cover. That saves mounts, and lets a job put files of its own at those paths.
@@ -165,15 +184,30 @@ struct RootLayout {
   }
 }
 
+extension Root {
+  /// Makes a directory for the task's user in the task's directory, unless it is there. No link is followed.
+  fileprivate func makeOwnDirectory(_ target: String) throws(SystemError) {
+    var place = try FileDescriptor.open(taskDirectory, [.readOnly, .directory])
+    let user = try place.status()
+    if place.has("." + target) { return }
+
+    for name in target.pathSegments { place = try place.ensureDirectory(String(name)) }
+    try place.setOwner(uid: user.uid, gid: user.gid)
+  }
+}
+
 /// The host's mounts, and where the agent's own directories and files lie among them.
 struct HostView {
   let mounts: MountTable
   /// Every path to one of them, without symbolic links.
   let agentDirectories: [String]
+  /// The mount points that do not answer.
+  let silentMounts: [String]
 
   /// Blocks.
-  init(agentDirectories: [String]) {
-    mounts = MountTable()
+  init(agentDirectories: [String], mounts: MountTable = MountTable(), silentMounts: [String] = []) {
+    self.mounts = mounts
+    self.silentMounts = silentMounts
     self.agentDirectories = agentDirectories.filter { Files.exists($0) }.map(\.realPath).flatMap(mounts.paths)
   }
 

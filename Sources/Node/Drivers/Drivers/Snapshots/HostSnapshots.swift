@@ -23,15 +23,11 @@ final class HostSnapshots: Sendable {
   private struct State {
     var latest: [String: Latest] = [:]
     var failures: [String: (error: SystemError, until: Int64)] = [:]
-    var queued: Set<String> = []
     var isSweepScheduled: Bool = false
   }
 
   /// A copy that keeps failing takes at most one part in so many of the time.
   private static let retryShare: Int64 = 100
-  /// Added to that pause for a copy that no task waits for. A copy that does not fit on the disk fails within milliseconds,
-  /// and every start of an `exec` task asks for it again.
-  private static let backgroundPauseNanoseconds: Int64 = 300_000_000_000
   /// By then the kernel has written the files, so that syncing them holds nobody up.
   private static let syncAfterNanoseconds: Int64 = 60_000_000_000
   /// Larger copies can hold a start up for minutes.
@@ -106,31 +102,6 @@ final class HostSnapshots: Sendable {
         throw error
       }
     }
-  }
-
-  /// Makes snapshots one at a time, so that a start which waits for another gets its turn in between.
-  /// - Returns: the sources that it has queued, which are those that were not in the queue and have not failed lately.
-  @discardableResult
-  func makeInBackground(_ sources: [SnapshotSource]) -> [SnapshotSource] {
-    let now = Clock.monotonicNanoseconds
-    let added = state.withLock { state in
-      sources.filter { source in
-        if let failure = state.failures[source.key], now < failure.until + Self.backgroundPauseNanoseconds {
-          return false
-        }
-        return state.queued.insert(source.key).inserted
-      }
-    }
-    if added.isEmpty { return [] }
-
-    Task {
-      for source in added {
-        // A task that needs this snapshot meets the same error, and reports it.
-        _ = try? await make(source, since: Clock.monotonicNanoseconds)
-        state.withLock { _ = $0.queued.remove(source.key) }
-      }
-    }
-    return added
   }
 
   private func rules(for source: SnapshotSource) throws(SystemError) -> SnapshotBuilder.Rules {

@@ -33,10 +33,4 @@ struct SnapshotSource {
     rules.reader = reader
     rules.omitted = omitted.compactMap { $0.path(below: path) }.map { "./" + $0 }
   }
-
-  /// Nil for a runtime that cannot change, or has no directory of its own. Blocks.
-  init?(runtime home: String, on host: HostView) {
-    guard !RootLayout.generalDirectories.contains(home), host.mounts.isChangeableDirectory(home) else { return nil }
-    self.init(home, .runtime, on: host)
-  }
 }

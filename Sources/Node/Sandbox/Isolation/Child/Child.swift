@@ -95,6 +95,10 @@ public struct Child {
   var hostMounts: [[UInt8]] = []
   /// Overlays of mounts below chroot entries that have an upper layer.
   var writableSubmounts: [OpenFile] = []
+  /// The assembled directories. They stay writable until every mount has its place.
+  var assembled: [OpenFile] = []
+  /// The task's directory without the mounts on it, once a link leads there.
+  var jobFiles: OpenFile?
   /// Writable copies of the binds that are to belong to the task's user, who is known only later.
   var volumesOfUser: [(target: String, volume: OpenFile)] = []
   /// What to execute, once found.
@@ -203,6 +207,9 @@ public struct Child {
       }
       addSubmounts(of: entry, layers: layers, readOnly: readOnly || isBound, reader: reader)
       try hideDirectories(of: entry, reader: reader)
+      giveWritableDirectories(of: entry, reader: reader)
+      try linkRenderedFiles(of: entry)
+      if isBound { try assemble(entry, reader: reader) }
     case .mountProc: try mountProc()
     case .placeProc(let readOnly):
       try place(proc, at: "/proc")
@@ -219,6 +226,7 @@ public struct Child {
     case .mount(let mount): try addMount(mount)
     case .file(let file): try write(file)
     case .pivot:
+      for mount in assembled { try DetachedMount.set([.readOnly], mountOf: mount.descriptor) }
       try pinAccountFiles()
       try pivot()
     case .hostname(let name):

@@ -24,8 +24,6 @@ extension Child {
     guard let mount = makeBind(of: entry) else { return false }
 
     let target = try openTarget(entry.target, directory: true, followLinks: false)
-    guard try ownFiles(entry, at: target) == nil else { return false }
-
     try DetachedMount.attach(mountOf: mount.descriptor, to: target)
     return true
   }

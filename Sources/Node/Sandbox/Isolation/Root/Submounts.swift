@@ -27,13 +27,9 @@ extension Child {
   }
 
   private func submounts(of entry: ChrootEntry) -> [ChrootEntry] {
-    // The mount table names real paths; a directory on the way to the entry may be a link.
-    guard !hostMounts.isEmpty, !linkedPlaces.contains(entry.target),
-      let source = try? OpenFile(FileDescriptor.open(entry.source, [.path, .directory, .noFollow])),
-      let real = try? Files.readLink("/proc/self/fd/\(source.descriptor.number)")
-    else { return [] }
+    guard !hostMounts.isEmpty, let real = realSource(of: entry) else { return [] }
     let prefix = Array((real == "/" ? real : real + "/").utf8)
-    let separate = (entry.overlaidDirectories + entry.snapshots.keys).map { Array($0.utf8) }
+    let separate = entry.separateDirectories.map { Array($0.utf8) }
     let points = (hostMounts + separate).filter { $0.count > prefix.count && $0.starts(with: prefix) }
 
     return Set(points).sorted { $0.lexicographicallyPrecedes($1) }.compactMap { point in
@@ -46,8 +42,40 @@ extension Child {
 
       var submount: ChrootEntry = .init(String(decoding: point, as: UTF8.self), target)
       submount.snapshots = entry.snapshots
-      submount.bind = entry.overlaidDirectories.contains(submount.source) ? nil : entry.bind
+      submount.bind = entry.bind
+      submount.writableDirectories = entry.writableDirectories
       return submount
+    }
+  }
+
+  /// The mount table names real paths; a directory on the way to the entry may be a link. Nil unless it is a directory.
+  private func realSource(of entry: ChrootEntry) -> String? {
+    guard !linkedPlaces.contains(entry.target),
+      let source = try? OpenFile(FileDescriptor.open(entry.source, [.path, .directory, .noFollow]))
+    else { return nil }
+    return withExtendedLifetime(source) { try? Files.readLink("/proc/self/fd/\(source.descriptor.number)") }
+  }
+
+  /// Where the task sees directories of the host that lie in an entry.
+  func targets(of directories: [String], in entry: ChrootEntry) -> [String] {
+    guard !directories.isEmpty, let real = realSource(of: entry) else { return [] }
+    return directories.map { directory in
+      let inner = directory == entry.source ? [] : directory.pathSegments.dropFirst(real.pathSegments.count)
+      return Self.path(of: entry.target.pathSegments + inner)
+    }
+  }
+
+  /// Gives the top of each private copy to the owner of the task's directory. /etc stays root's, because it decides who the
+  /// task is at its next start.
+  func giveWritableDirectories(of entry: ChrootEntry, reader: String) {
+    for target in targets(of: entry.writableDirectories, in: entry) where target != "/etc" {
+      do throws(SystemError) {
+        let user = try rootFile().descriptor.status()
+        if user.uid != hostID(0) { try openBelowEntry(target, reader: reader).setOwner(uid: user.uid, gid: user.gid) }
+      } catch {
+        let what = "\(target) of writable_dirs could not be given to the task's user (\(error.operation))"
+        send(Report(isFailure: false, step: .chrootEntry, errno: error.errno, object: what))
+      }
     }
   }
 
@@ -72,7 +100,11 @@ extension Child {
     guard try target.status().kind == status.kind else { return }
     if status.kind == .regular { return try snapshot(of: source, entry, reader: reader).attach(to: target) }
     guard status.kind == .directory else { return }
-    if own == nil, let bind = makeBind(of: entry) {
+
+    // A copy never changes, so an overlay can add to it. What a live directory lacks is left to `assemble`.
+    let isCopy = entry.snapshots[entry.source] != nil
+    let needsLayer = entry.writableDirectories.contains(entry.source) || (isCopy && !laterTargets(below: entry).isEmpty)
+    if !needsLayer, own == nil || !isCopy, let bind = makeBind(of: entry) {
       return try DetachedMount.attach(mountOf: bind.descriptor, to: target)
     }
 
@@ -83,7 +115,7 @@ extension Child {
       try stage(mount)
       ownLayer = OpenFile(mount.intoDescriptor())
     }
-    if readOnly && !needsUpperLayer(for: ownLayer) {
+    if readOnly && !needsLayer && !needsUpperLayer(for: ownLayer) {
       return try readOnlyOverlay(entry, source, reader: reader, below: ownLayer, orBind: false).attach(to: target)
     }
     let layer = try Self.ensureLayer("\(layers)/\(Self.layerName(of: entry.target))", like: status)
@@ -91,6 +123,11 @@ extension Child {
     try mount.attach(to: target)
     writableSubmounts.append(OpenFile(mount.intoDescriptor()))
   }
+}
+
+extension ChrootEntry {
+  /// The directories of the host that are laid in as mounts of their own, although they are none.
+  var separateDirectories: [String] { writableDirectories + snapshots.keys }
 }
 
 extension Mount {

@@ -8,9 +8,8 @@ public struct FileAccess: OptionSet, Sendable {
   /// Takes the lowest three bits.
   public init(rawValue: UInt32) { self.rawValue = rawValue & 0o7 }
 
-  static let read: FileAccess = .init(rawValue: 0o4)
-  /// Changing a file, or the names in a directory.
-  public static let write: FileAccess = .init(rawValue: 0o2)
+  /// Reading a file, or the names in a directory.
+  public static let read: FileAccess = .init(rawValue: 0o4)
   static let execute: FileAccess = .init(rawValue: 0o1)
 }
 

@@ -245,8 +245,9 @@ extension ChrootEntry: WireValue {
     list.field(2, &target)
     list.field(keys: 4, values: 5, &snapshots)
     list.field(6, &bind)
-    list.field(7, &overlaidDirectories)
+    list.field(7, &writableDirectories)
     list.field(8, &hiddenTargets)
+    list.field(210, &renderedTargets)
   }
 }
 

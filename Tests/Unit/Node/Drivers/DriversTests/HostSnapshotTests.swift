@@ -140,23 +140,6 @@ import Testing
     #expect(error?.advice.hasSuffix("MiB to copy") == true)
   }
 
-  @Test func aFailedCopyIsNotQueuedAgainAtTheNextStart() async throws {
-    let file = try FileDescriptor.open(folder.file("usr/large"), [.writeOnly, .create], permissions: 0o644)
-    try file.truncate(to: 5 << 30)
-    let agent = agent()
-    let host = HostView(agentDirectories: [])
-    let tooLarge = SnapshotSource(folder.file("usr"), .runtime, reader: nil, on: host)
-    let small = SnapshotSource(folder.file("usr/lib"), .runtime, reader: nil, on: host)
-
-    let error = await #expect(throws: SystemError.self) {
-      try await agent.make(tooLarge, since: Linux.Clock.monotonicNanoseconds)
-    }
-    #expect(error?.advice.hasSuffix("MiB to copy") == true)
-
-    #expect(agent.makeInBackground([tooLarge, small]).map(\.key) == [small.key])
-    await agent.close()
-  }
-
   @Test func thatOfAReplacedDirectoryIsRemoved() async throws {
     let agent = agent()
     let old = try await start("first", on: agent)

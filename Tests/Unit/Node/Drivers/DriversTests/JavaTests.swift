@@ -82,15 +82,17 @@ import Testing
     #expect(found.starts(with: ["named", "path", "home"].map { folder.file("\($0)/bin/java") }), "\(found)")
   }
 
+  private static let attach: String = "-XX:+StartAttachListener"
+
   @Test func theCommandLineIsTheJobs() throws {
     let jar = try sandbox([
       "jar_path": "local/app.jar", "jvm_options": ["-Xss512k"], "args": ["one", "two words"],
     ])
     #expect(jar.command.name == "/usr/lib/jvm/java-17/bin/java")
-    #expect(jar.command.arguments == ["-Xmx192m", "-Xss512k", "-jar", "local/app.jar", "one", "two words"])
+    #expect(jar.command.arguments == ["-Xmx192m", Self.attach, "-Xss512k", "-jar", "local/app.jar", "one", "two words"])
     #expect(jar.command.environment == ["JAVA_HOME=/usr/lib/jvm/java-17"] && jar.root?.entries == ChrootEntry.defaults)
     let old = try sandbox(["class": "org.Main", "class_path": "local/a:local/b", "java_version": "8"])
-    #expect(old.command.arguments == ["-Xmx192m", "-cp", "local/a:local/b", "org.Main"])
+    #expect(old.command.arguments == ["-Xmx192m", Self.attach, "-cp", "local/a:local/b", "org.Main"])
     // What is not below the usual directories is laid in.
     #expect(old.root?.entries.last == ChrootEntry("/opt/jdk8"))
     #expect(throws: DriverError.self) { try sandbox(["class": "x", "java_version": "21"]) }
@@ -109,16 +111,16 @@ import Testing
   ])
   func theHeapNeverContradictsTheJobsOptions(_ option: String, _ first: String) throws {
     let given = try sandbox(["class": "x", "jvm_options": [.string(option)]]).command.arguments
-    #expect(given.first { $0 != option } == first)
+    #expect(given.first { $0 != option && $0 != Self.attach } == first)
     let inherited = try sandbox(["class": "x"], environment: ["_JAVA_OPTIONS=-Da=b\t\"\(option)\""])
-    #expect(inherited.command.arguments.first == first)
+    #expect(inherited.command.arguments.first { $0 != Self.attach } == first)
   }
 
   @Test func aHeapThatTheJobChoosesStays() throws {
     for option in ["-Xmx10m", "-XX:MaxRAMPercentage=50", "-XX:MaxHeapSize=1g"] {
-      #expect(try sandbox(["class": "x", "jvm_options": [.string(option)]]).command.arguments == [option, "x"])
+      #expect(try sandbox(["class": "x", "jvm_options": [.string(option)]]).command.arguments == [Self.attach, option, "x"])
       let told = try sandbox(["class": "x"], environment: ["JAVA_TOOL_OPTIONS=-Da=b \(option)"])
-      #expect(told.command.arguments == ["x"])
+      #expect(told.command.arguments == [Self.attach, "x"])
     }
   }
 }

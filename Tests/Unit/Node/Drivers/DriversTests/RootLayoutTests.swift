@@ -1,5 +1,6 @@
 import Isolation
 import Linux
+import Locks
 import TestKit
 import Testing
 
@@ -17,64 +18,89 @@ import Testing
     Root(taskDirectory: folder.file("task"), layersDirectory: folder.file("layers"), entries: entries)
   }
 
-  private func layOut(_ entry: ChrootEntry, isStrict: Bool = false, change: (inout Sandbox) -> Void = { _ in })
-    -> Sandbox
-  {
+  private func layOut(
+    _ entry: ChrootEntry, _ request: RootLayout.Request = .init(), hiding: [String] = [], silent: [String] = [],
+    change: (inout Sandbox) -> Void = { _ in }
+  ) -> RootLayout {
     var sandbox = Sandbox(command: Command("true"))
     sandbox.root = root([entry])
     sandbox.userNamespace = UserNamespace(firstID: 1 << 20)
     change(&sandbox)
 
-    var layout = RootLayout(of: sandbox, root: root([entry]), on: HostView(agentDirectories: []))
-    _ = layout.chooseForms(copiesEverything: false, isStrict: isStrict, survey: WriteSurvey())
-    return layout.sandbox
+    let host = HostView(agentDirectories: hiding.map(folder.file), silentMounts: silent.map(folder.file))
+    return RootLayout(of: sandbox, root: root([entry]), for: request, on: host)
   }
 
+  private var opt: ChrootEntry { ChrootEntry(folder.file("opt"), "/opt") }
+
   @Test func theAgentsFilesAreHiddenOnceEach() {
-    let entry = ChrootEntry(folder.file("opt"), "/opt")
-    func hidden(_ paths: [String]) -> [String]? {
-      var sandbox = Sandbox(command: Command("true"))
-      sandbox.root = root([entry])
-      var layout = RootLayout(of: sandbox, root: root([entry]), on: HostView(agentDirectories: paths.map(folder.file)))
-      _ = layout.chooseForms(copiesEverything: false, isStrict: false, survey: WriteSurvey())
-      return layout.sandbox.root?.entries.first?.hiddenTargets
-    }
+    func hidden(_ paths: [String]) -> [String]? { layOut(opt, hiding: paths).entry?.hiddenTargets }
 
     #expect(hidden(["opt", "opt/app/7/version", "opt/missing"]) == ["/opt/app/7/version"])
     #expect(hidden(["opt/app/7/version", "opt/app", "opt/app"]) == ["/opt/app"])
   }
 
-  @Test func usrIsBoundOnlyWhereNothingIsLost() {
-    let usr = ChrootEntry("/usr")
-    #expect(layOut(usr).root?.entries.first?.bind == BindIDs(onlyOwner: nil, groups: [65534]))
-    #expect(layOut(usr).deniedUserIDs == [0...65533, 65535...UInt32.max])
-
-    let overlaid = [
-      layOut(usr, isStrict: true),
-      layOut(usr) { $0.userNamespace = nil },
-      layOut(usr) { $0.user = "root" },
-      layOut(usr) { $0.ambientCapabilities.append("dac_override") },
-      layOut(usr) { $0.mounts = [.bind("/srv", at: "/usr/local/data")] },
-    ]
-    for sandbox in overlaid { #expect(sandbox.root?.entries == [usr]) }
+  @Test(arguments: [(0o644, ["opt/app/7"]), (0o600, [])] as [(UInt32, [String])])
+  func aReadableFileOfTheAgentIsHiddenInASnapshot(mode: UInt32, copied: [String]) throws {
+    try FileDescriptor.open(folder.file("opt/app/7/version")).setPermissions(mode)
+    #expect(layOut(opt, hiding: ["opt/app/7/version"]).needs.map(\.name) == copied.map(folder.file))
   }
 
-  @Test(arguments: ["opt", "opt/app/7", "opt/app/7/version"])
-  func oneWritableFileKeepsADirectoryFromBeingBound(path: String) throws {
-    let entry = ChrootEntry(folder.file("opt"), "/opt")
-    #expect(layOut(entry) { $0.user = "54321" }.root?.entries.first?.bind != nil)
+  @Test(arguments: ["/usr", "/etc"]) func everyUserGetsABindUnlessItWouldOpenAWall(path: String) {
+    let entry = ChrootEntry(path)
+    #expect(layOut(entry).entry?.bind == BindIDs(onlyOwner: nil, groups: [65534]))
+    #expect(layOut(entry).sandbox.deniedUserIDs == [0...65533, 65535...UInt32.max])
+    #expect(layOut(entry).needs.isEmpty)
+    #expect(layOut(entry) { $0.user = "root" }.entry?.bind == BindIDs(onlyOwner: 65534, groups: [65534]))
 
-    try FileDescriptor.open(folder.file(path)).setPermissions(0o777)
-    #expect(layOut(entry) { $0.user = "54321" }.root?.entries == [entry])
+    for layout in [layOut(entry, .init(isStrict: true)), layOut(entry) { $0.userNamespace = nil }] {
+      #expect(layout.entry == entry)
+      #expect(layout.needs.map(\.name) == (path == "/etc" ? [path] : []))
+    }
+  }
+
+  @Test func onlyWhatTheTaskSeesCanBeMadeWritable() throws {
+    try folder.write("outside/file", "")
+    try folder.write("opt/agent/state/file", "")
+    try FileDescriptor.open(folder.file("opt")).makeSymbolicLink("out", to: "../outside")
+
+    let request = RootLayout.Request(writable: ["/opt/app", "/opt/out", "/opt/agent/state", "/opt/new"])
+    let layout = layOut(opt, request, hiding: ["opt/agent"])
+    #expect(layout.entry?.writableDirectories == [folder.file("opt/app")])
+    #expect(layout.needs.map(\.name) == [folder.file("opt/app")])
+    #expect(layout.notes.count == 2)
+    #expect(try fileNames(in: folder.file("task/opt")) == ["new"])
+  }
+
+  @Test func aSilentMountIsCoveredAndNeverCopied() {
+    let layout = layOut(opt, .init(writable: ["/opt/app"]), silent: ["opt/app/7"])
+    #expect(layout.entry?.hiddenTargets == ["/opt/app/7"])
+    #expect(layout.needs.isEmpty)
+  }
+
+  @Test func aSilentMountIsAskedOnceAndCountsAgainWhenItAnswers() async throws {
+    let questions = Mutex(0)
+    let answer = folder.file("answer")
+    let probe = MountProbe(patience: .seconds(1)) { point in
+      guard point == "/silent" else { return }
+      questions.withLock { $0 += 1 }
+      while !Files.exists(answer) { Linux.Clock.sleep(nanoseconds: 10_000_000) }
+    }
+
+    for _ in 0..<2 { #expect(await probe.silent(among: ["/silent", "/other"]) == ["/silent"]) }
+    #expect(questions.withLock { $0 } == 1)
+
+    try folder.write("answer", "")
+    try await until("the mount answers") { await probe.silent(among: ["/silent"]).isEmpty }
   }
 
   @Test func aDirectoryInWhichTheTaskHasWrittenIsNotBoundAtARestart() throws {
     let entry = ChrootEntry(folder.file("opt"), "/opt")
     try Files.makeDirectories(root([entry]).upperLayer(at: "/opt"))
-    #expect(layOut(entry) { $0.user = "54321" }.root?.entries.first?.bind != nil)
+    #expect(layOut(entry) { $0.user = "54321" }.entry?.bind != nil)
 
     try folder.write("layers/opt/upper/state", "")
-    #expect(layOut(entry) { $0.user = "54321" }.root?.entries == [entry])
+    #expect(layOut(entry) { $0.user = "54321" }.entry == entry)
   }
 
   @Test func aLinkStaysOnlyWhereItLeadsToItsTarget() throws {
@@ -100,13 +126,17 @@ import Testing
 
   @Test func aTaskWhoseSnapshotFailsStartsAndIsTold() async throws {
     let settings = TaskRoots.Settings(
-      stateDirectory: folder.file("task/local/file"), otherDirectories: [], copiesLargeDirectories: nil)
+      stateDirectory: folder.file("task/local/file"), otherDirectories: [], copiesLargeDirectories: false)
     var sandbox = Sandbox(command: Command("true"))
     sandbox.root = root([ChrootEntry(folder.file("opt"), "/etc")])
 
     let prepared = await TaskRoots(settings, runtimeDirectory: folder.file("missing"))
-      .prepare(sandbox, for: "task", isStrict: false, runtime: nil)
+      .prepare(sandbox, for: "task", .init(), on: HostView(agentDirectories: []))
     #expect(prepared.sandbox == sandbox)
     #expect(prepared.notes.first?.contains("no snapshot of it could be made") == true)
   }
+}
+
+extension RootLayout {
+  fileprivate var entry: ChrootEntry? { sandbox.root?.entries.first }
 }
