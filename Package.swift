@@ -468,7 +468,7 @@ let testTargets: [Target] = [
   tests("Node/Drivers/ImagesTests", ["Codec", "HTTP", "Images", "Linux", "TestKit"]),
   tests(
     "Node/Drivers/DriversTests",
-    ["Codec", "Devices", "Drivers", "Images", "Isolation", "Linux", "Model", "Supervisor", "TestKit"]),
+    ["Codec", "Devices", "Drivers", "Images", "Isolation", "Linux", "Locks", "Model", "Supervisor", "TestKit"]),
   tests(
     "Node/Drivers/DriverManagementTests",
     ["Codec", "Devices", "DriverManagement", "GRPC", "HCL", "Isolation", "Linux", "Model", "TestKit"]),

@@ -52,8 +52,7 @@ func report(_ name: String, _ times: [Int64]) {
     }
     var sandbox = Sandbox(command: Command("/programs/stamp"))
     sandbox.root = Root(
-      taskDirectory: allocation + "/task", layersDirectory: allocation + "/.layers",
-      stagingDirectory: base + "/.staging")
+      taskDirectory: allocation + "/task", layersDirectory: allocation + "/.layers")
     sandbox.mounts = [
       .bind(allocation + "/alloc", at: "/alloc", hasTaskIDs: true),
       .bind(base + "/task/local", at: "/programs", readOnly: true),

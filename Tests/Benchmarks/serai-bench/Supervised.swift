@@ -66,8 +66,7 @@ final class Supervised: Sendable {
     var sandbox = Sandbox(
       command: Command("\(Place.programsInside)/\(program)", environment: ["PATH=/usr/bin:/bin"]))
     sandbox.root = Root(
-      taskDirectory: allocation + "/t", layersDirectory: allocation + "/.layers/t",
-      stagingDirectory: folder + "/.staging")
+      taskDirectory: allocation + "/t", layersDirectory: allocation + "/.layers/t")
     sandbox.mounts = [
       .bind(allocation + "/alloc", at: "/alloc", hasTaskIDs: true),
       .bind(programs, at: Place.programsInside, readOnly: true),

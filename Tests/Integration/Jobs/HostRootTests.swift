@@ -130,7 +130,12 @@ import Testing
         let seen = try await output(agent, user + "-writes", read, task: "user = \"\(user)\"", config: writable)
         #expect(seen == "overlayfs\nall\nwritten\n")
       }
-      try await host.shell("test ! -e /usr/local/new")
+      try await host.shell("test ! -e /usr/local/new; mkdir -m 700 /usr/local/closed; echo key >/usr/local/closed/key")
+
+      let closed =
+        "userns = \"host\"\ncap_add = [\"kill\"]\nwritable_dirs = [\"/usr/local/closed\", \"/usr/local/bin\"]"
+      let both = "cat /usr/local/closed/key; touch /usr/local/bin/new && echo written"
+      #expect(try await output(agent, "closed", both, config: closed) == "written\n")
     }
   }
 
@@ -221,7 +226,9 @@ import Testing
       let writable = "writable_dirs = [\"/usr/local\", \"/usr/local/data/alloc\"]"
       #expect(try await output(agent, "overlay", script, task: root, config: writable) == "data\nwritten\n")
       #expect(try await output(agent, "host", script, task: root, config: "userns = \"host\"") == "data\nwritten\n")
-      #expect(try await output(agent, "files", script + "; ls /.host-usr/local/data/alloc; cat /usr/own", task: template) == "data\nown")
+      #expect(
+        try await output(agent, "files", script + "; ls /.host-usr/local/data/alloc; cat /usr/own", task: template)
+          == "data\nown")
 
       // The job's files lie inside the host's directory here, and that is too large for a snapshot.
       try await host.shell("cd /usr/local; echo key >key; chmod 600 key; truncate -s 5G large")

@@ -170,25 +170,25 @@ import Testing
   /// A job that runs `Late`, and puts a template at `own`.
   private func javaJob(_ name: String, packages: String, own: String) -> String {
     """
-      job "\(name)" {
-        type = "batch"
-        task "app" {
-          driver = "java"
-          config {
-            class = "Late"
-            args  = ["\(own)"]
-          }
-          env {
-            CLASSPATH = "\(packages)"
-            PATH      = "\(packages)/jdk/bin"
-          }
-          template {
-            data        = "child"
-            destination = "\(own.dropFirst())"
-          }
+    job "\(name)" {
+      type = "batch"
+      task "app" {
+        driver = "java"
+        config {
+          class = "Late"
+          args  = ["\(own)"]
+        }
+        env {
+          CLASSPATH = "\(packages)"
+          PATH      = "\(packages)/jdk/bin"
+        }
+        template {
+          data        = "child"
+          destination = "\(own.dropFirst())"
         }
       }
-      """
+    }
+    """
   }
 
   @Test(arguments: [false, true])

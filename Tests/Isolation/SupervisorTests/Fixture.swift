@@ -47,7 +47,7 @@ final class Fixture: Sendable {
     var sandbox = Sandbox(command: command)
     sandbox.command.environment = ["PATH=/usr/local/bin:/usr/bin:/bin"]
     sandbox.root = Root(
-      taskDirectory: directory, layersDirectory: "\(base)/.layers/\(id)", stagingDirectory: base + "/.staging")
+      taskDirectory: directory, layersDirectory: "\(base)/.layers/\(id)")
     sandbox.limits.memoryBytes = 64 << 20
     change(&sandbox)
     return TaskSpec(id: "\(name).\(id)", sandbox: sandbox, logs: LogSpec(directory: base + "/alloc/logs", task: id))

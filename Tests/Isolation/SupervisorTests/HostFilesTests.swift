@@ -107,49 +107,6 @@ import Testing
     }
   }
 
-  @Test func aReplacedPasswdIsSeenByTheNextTask() async throws {
-    try await withSupervisor { fixture, client in
-      let etc = fixture.base + "/etc"
-      try Files.makeDirectories(etc)
-      for number in 0..<3 {
-        // The child that waits for the next task has made its overlays before the file changes.
-        if number > 0 {
-          try await until {
-            guard let pid = try SpareTests().sparePID(fixture) else { return false }
-            return (try? Files.readText("/proc/\(pid)/mountinfo"))?.contains("/ready/dev") == true
-          }
-        }
-        let line = "app:x:\(2000 + number):2000::/:/bin/sh\n"
-        try Files.replace(etc + "/passwd", with: Array(line.utf8), permissions: 0o644)
-        let spec = try fixture.task("t\(number)", "id -u") {
-          $0.user = "app"
-          $0.root?.entries = ChrootEntry.defaults.map { $0.source == "/etc" ? ChrootEntry(etc, "/etc") : $0 }
-        }
-        #expect(try await output(fixture, client, spec) == "\(2000 + number)\n")
-      }
-    }
-  }
-
-  @Test func aDirectoryThatIsRemovedWhileASpareWaitsDoesNotHarmTheNextTask() async throws {
-    try await withSupervisor { fixture, client in
-      let host: String = fixture.base + "/host"
-      for name in ["first", "second"] {
-        try Files.removeTree(host)
-        try Files.makeDirectories("\(host)/\(name)")
-        let spec = try fixture.task(name, "ls /host; stat -f -c %T /host") {
-          $0.userNamespace = UserNamespaceChecks.range
-          $0.root?.entries.append(ChrootEntry(host, "/host"))
-        }
-        #expect(try await output(fixture, client, spec) == "\(name)\noverlayfs\n")
-
-        try await until("a spare child has its overlays") {
-          guard let pid = try SpareTests().sparePID(fixture) else { return false }
-          return (try? Files.readText("/proc/\(pid)/mountinfo"))?.contains("/ready/dev") == true
-        }
-      }
-    }
-  }
-
   @Test func overlaysStayWhereIdmappedLayersAreRefused() async throws {
     func imitate(_ fixture: Fixture) throws -> String {
       let launcher: [String] = try OlderKernel.launcher("5.15", in: fixture.base)

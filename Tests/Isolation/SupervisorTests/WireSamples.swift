@@ -29,7 +29,9 @@ enum WireSamples {
     var moved = ChrootEntry("/a", "/b")
     moved.bind = BindIDs(onlyOwner: 5, groups: [5])
     moved.hiddenTargets = ["/b/d"]
-    return Root(taskDirectory: "/t", layersDirectory: "/l", entries: [usr, moved], stagingDirectory: "/g")
+    var root = Root(taskDirectory: "/t", layersDirectory: "/l", entries: [usr, moved])
+    root.stagingDirectory = "/g"
+    return root
   }
 
   static var mounts: [Mount] {

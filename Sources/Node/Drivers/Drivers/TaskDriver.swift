@@ -357,8 +357,6 @@ public struct TaskDirectories: Equatable, Sendable {
   public var layers: String
   /// The writable layers of a container, which do not count against the ephemeral disk.
   public var containers: String { layers + "/.containers" }
-  /// Where layers of any task may be made ahead, on the same file system: `<alloc dir>/.staging`.
-  public var staging: String { Files.parent(of: allocation) + "/.staging" }
 
   /// The directories of a task under `<alloc dir>/<id>`.
   public init(allocation: String, task: String) {

@@ -213,21 +213,16 @@ public struct Root: Sendable, Equatable {
   public var layersDirectory: String
   /// What of the host is laid into it.
   public var entries: [ChrootEntry]
-  /// Another such directory, on the same file system, in which layers may be made before there is a task, to be moved into
-  /// `layersDirectory`; nil: all of them are made for the task.
+  /// Without effect. The records of running tasks may have it.
   public var stagingDirectory: String?
   /// The container image that becomes "/" instead of `taskDirectory`. Its writable layer is made in `layersDirectory`.
   public var image: ImageRoot?
 
   /// A root.
-  public init(
-    taskDirectory: String, layersDirectory: String, entries: [ChrootEntry] = ChrootEntry.defaults,
-    stagingDirectory: String? = nil
-  ) {
+  public init(taskDirectory: String, layersDirectory: String, entries: [ChrootEntry] = ChrootEntry.defaults) {
     self.taskDirectory = taskDirectory
     self.layersDirectory = layersDirectory
     self.entries = entries
-    self.stagingDirectory = stagingDirectory
   }
 
   /// The host's directory that takes what the task writes into the overlay at a path.

@@ -6,7 +6,7 @@ enum ReadOnlyAdvice {
   /// Where a handle keeps the path of its logs, without the stream and the index.
   static let logsKey: String = "logs"
   static let text: String =
-    "Its output says \"Read-only file system\": to write in a directory of the host, name it in writable_dirs of the config block"
+    "The task has met a read-only file system: to write in a directory of the host, name it in writable_dirs of the config block"
 
   /// Go writes the first letter of EROFS in lower case.
   private static let sign: [UInt8] = Array("ead-only file system".utf8)

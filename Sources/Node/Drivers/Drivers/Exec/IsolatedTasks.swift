@@ -21,8 +21,7 @@ struct IsolatedTasks: Sendable {
     command.workingDirectory = config.workingDirectory
     var sandbox = Sandbox(command: command)
     sandbox.root = Root(
-      taskDirectory: task.directories.task, layersDirectory: task.directories.layers, entries: entries(for: config),
-      stagingDirectory: task.directories.staging)
+      taskDirectory: task.directories.task, layersDirectory: task.directories.layers, entries: entries(for: config))
     sandbox.isRootReadOnly = config.isRootReadOnly
     sandbox.user = try user(of: task)
     sandbox.directoryAccount = task.directoryAccount

@@ -189,7 +189,7 @@ extension Root {
   fileprivate func makeOwnDirectory(_ target: String) throws(SystemError) {
     var place = try FileDescriptor.open(taskDirectory, [.readOnly, .directory])
     let user = try place.status()
-    if place.has("." + target) { return }
+    if (try? place.open(beneath: "." + target, [.path]).status()) != nil { return }
 
     for name in target.pathSegments { place = try place.ensureDirectory(String(name)) }
     try place.setOwner(uid: user.uid, gid: user.gid)

@@ -81,7 +81,8 @@ public struct Child {
   var hostAccounts: (passwd: OpenFile?, group: OpenFile?)
   /// What was made before there was a task.
   var prepared: Prepared?
-  let notes = Notes()
+  /// There is no task yet, and nobody to tell anything.
+  var isAhead: Bool = false
   /// "/" is the task's own.
   var isInRoot = false
   /// Copies of bound directories that share mounts with the host, by place inside: they have to be made before the
@@ -136,10 +137,7 @@ public struct Child {
 
   /// Sends a record; when the supervisor is gone nobody needs it.
   func send(_ report: Report) {
-    if notes.areKeptBack {
-      notes.isOne = true
-      return
-    }
+    if isAhead { return }
     _ = try? UnixSocket.send(report.encoded, over: reportSocket, blocking: true)
   }
 
@@ -202,9 +200,7 @@ public struct Child {
     case .chrootEntry(let entry, let layers, let mayBeReadOnly, let reader):
       let readOnly: Bool = mayBeReadOnly && hasPlacesForMounts(entry)
       let isBound: Bool = try addBind(entry)
-      if !isBound, try !usePrepared(entry, layers: layers, readOnly: readOnly, reader: reader) {
-        try addEntry(entry, layers: layers, readOnly: readOnly, reader: reader)
-      }
+      if !isBound { try addEntry(entry, layers: layers, readOnly: readOnly, reader: reader) }
       addSubmounts(of: entry, layers: layers, readOnly: readOnly || isBound, reader: reader)
       try hideDirectories(of: entry, reader: reader)
       giveWritableDirectories(of: entry, reader: reader)

@@ -7,7 +7,7 @@ extension Child {
   /// a child, which reports it.
   public static func rehearse(cgroups: any CgroupDriver) {
     var sandbox = Sandbox(command: Command("sh", arguments: ["-c"], environment: ["PATH=/bin"]))
-    sandbox.root = Root(taskDirectory: "/task", layersDirectory: "/layers", stagingDirectory: "/staging")
+    sandbox.root = Root(taskDirectory: "/task", layersDirectory: "/layers")
     sandbox.mounts = [.bind("/usr", at: "/alloc")]
     guard let plan = try? Plan(sandbox), let null = try? OpenFile(FileDescriptor.open("/dev/null")),
       let root = try? OpenFile(FileDescriptor.open("/", [.path, .directory]))
@@ -18,15 +18,12 @@ extension Child {
     child.root = root
     child.covers[true] = null
     child.propagated["/"] = null
-    var prepared = Prepared(range: nil)
     for step in plan.steps {
-      guard case .chrootEntry(let entry, _, let isReadOnly, let reader) = step else { continue }
+      guard case .chrootEntry(let entry, _, _, _) = step else { continue }
       _ = try? FileStatus.of(entry.source, followLink: false)
       _ = try? Files.readLink(entry.source)
-      prepared.entries[entry] = Prepared.Entry(
-        mount: null, isReadOnly: isReadOnly, reader: reader, device: 0, inode: 0)
     }
-    child.prepared = prepared
+    child.prepared = Prepared(range: nil)
     _ = RootPlaces(of: plan)
     _ = Preparation(like: plan)
     _ = layerName(of: "/usr/bin")

@@ -187,11 +187,10 @@ public enum Templates {
   static let base = "base"
   /// Where the layers of overlays are attached until the old root goes.
   static let stage = "stage"
-  /// Where mounts that were made ahead wait: a directory for each, by its number, and one for /dev.
+  /// Where a /dev that was made ahead waits.
   static let ready = "ready"
   /// Copies of large bind-mounted files. They are not durable, so every supervisor starts without any.
   static let copies: String = "copies"
-  static let readyPlaces = 16
   /// Where a task's /proc and /sys are attached while they are built.
   static let proc = "proc"
   static let sys = "sys"
@@ -226,7 +225,7 @@ public enum Templates {
     _ = try root.ensureDirectory(base, permissions: 0o755)
     for name in [stage, proc, sys] { _ = try root.ensureDirectory(name, permissions: 0o700) }
     let waiting = try root.ensureDirectory(ready, permissions: 0o700)
-    for name in (0..<readyPlaces).map(String.init) + ["dev", stage] { _ = try waiting.ensureDirectory(name) }
+    for name in ["dev", stage] { _ = try waiting.ensureDirectory(name) }
     _ = try root.ensureDirectory(kernel).ensureDirectory("mm")
     let groups = try root.ensureDirectory(fileSystems).ensureDirectory("cgroup")
     let names = Set(try groups.entries().map(\.name))

@@ -60,7 +60,7 @@ extension Child {
     bindNamespaces[wanted] = try? OpenFile(
       UserNamespaceHelper(owner: ids.firstID).open(map: owners.text, groups: groups.text, proc: proc.descriptor))
     // A spare does this once, when it has made everything.
-    if !notes.areKeptBack { countProcessesAfresh() }
+    if !isAhead { countProcessesAfresh() }
     return bindNamespaces[wanted]
   }
 

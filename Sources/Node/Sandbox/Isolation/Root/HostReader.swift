@@ -39,9 +39,6 @@ extension Child {
     try CurrentProcess.setFileSystemIDs(uid: 0, gid: 0)
     try CurrentProcess.setCapabilities(effective: effective, permitted: permitted, inheritable: inheritable)
   }
-
-  /// Changes when the host's accounts do.
-  static var hostAccountsVersion: [FileStatus?] { ["/etc/passwd", "/etc/group"].map { try? FileStatus.of($0) } }
 }
 
 extension Account {

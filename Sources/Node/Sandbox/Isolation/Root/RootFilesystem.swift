@@ -152,7 +152,6 @@ extension Child {
   func stage(_ mount: borrowing DetachedMount) throws(SystemError) {
     // The mounts lie on top of each other, and nothing can be mounted on a directory that the host has removed. That may
     // happen while a spare child waits, so what it makes ahead has a stack of its own.
-    let isAhead: Bool = notes.areKeptBack
     let stack: String = isAhead ? "\(Templates.ready)/\(Templates.stage)" : Templates.stage
     try mount.attach(to: try FileDescriptor.open("\(resources.templates)/\(stack)", [.path, .directory]))
   }

@@ -5,19 +5,13 @@ struct RootPlaces {
   private var directories: [String] = []
   private var links: [(name: String, text: String)] = []
 
-  /// - Parameters:
-  ///   - isPrepared: whether an overlay of the entry's directory is there already.
-  ///   - mayLook: whether to look at a path of the host's, to see what it is; its place is left out if not.
-  init(
-    of plan: Plan, isPrepared: (ChrootEntry) -> Bool = { _ in false }, mayLook: (String) -> Bool = { _ in true }
-  ) {
+  /// - Parameter mayLook: whether to look at a path of the host's, to see what it is; its place is left out if not.
+  init(of plan: Plan, mayLook: (String) -> Bool = { _ in true }) {
     for step in plan.steps {
       switch step {
       case .chrootEntry(let entry, _, _, _):
         guard let name = Self.onlyComponent(of: entry.target) else { continue }
-        if isPrepared(entry) {
-          directories.append(name)
-        } else if !mayLook(entry.source) {
+        if !mayLook(entry.source) {
           continue
         } else if let text = (try? Files.readLink(entry.source)) ?? nil {
           links.append((name, text))
@@ -65,7 +59,7 @@ struct RootPlaces {
 extension Child {
   /// Makes them at once, and not each in its step: the ids of files would change twice for each.
   mutating func makePlaces(in root: OpenFile) {
-    let places = RootPlaces(of: plan) { prepared?.entries[$0] != nil }
+    let places = RootPlaces(of: plan)
     try? asTaskRoot { () throws(SystemError) in
       (newPlaces, linkedPlaces) = places.make(in: root.descriptor)
     }

@@ -71,7 +71,13 @@ extension Child {
     for target in targets(of: entry.writableDirectories, in: entry) where target != "/etc" {
       do throws(SystemError) {
         let user = try rootFile().descriptor.status()
-        if user.uid != hostID(0) { try openBelowEntry(target, reader: reader).setOwner(uid: user.uid, gid: user.gid) }
+        if user.uid == hostID(0) { return }
+
+        // Owning it must not open a directory that is closed to the user on the host.
+        let directory = try asReader(reader) { () throws(SystemError) in
+          try rootFile().descriptor.open(beneath: ".\(target)/.", [.readOnly, .directory])
+        }
+        try directory.setOwner(uid: user.uid, gid: user.gid)
       } catch {
         let what = "\(target) of writable_dirs could not be given to the task's user (\(error.operation))"
         send(Report(isFailure: false, step: .chrootEntry, errno: error.errno, object: what))

@@ -15,7 +15,7 @@ import Linux
 /// <runtime>/tasks/<id>/status the in-task init or the keeper writes the task's wait status here
 /// <runtime>/tasks/<id>/out, err   FIFOs behind the task's stdout and stderr
 /// <runtime>/tasks/<id>/commands   the socket on which the init takes commands, see InitSessions.swift
-/// <runtime>/tasks/.spare-…        the same of a child that waits for a task, see Spares.swift and Staging.swift
+/// <runtime>/tasks/.spare-…        the same of a child that waits for a task, see Spares.swift
 /// ```
 ///
 /// There is nothing to compact and nothing to replay: a task's directory exists exactly as long as the task matters.

@@ -48,8 +48,6 @@ struct WantedSpare {
   var beginning: Plan
   /// What the next one is expected to have.
   var preparation: Preparation
-  /// The directory for layers that are made ahead.
-  var stagingDirectory: String?
   /// The ids of the task that was started last.
   var last: UserNamespace?
 
@@ -57,10 +55,9 @@ struct WantedSpare {
   ///
   /// Allocations get their ranges of ids in order, so the next one's is as far from this one's as this one's is from that
   /// of the task before; tasks of one allocation, and those that are started again, have the same.
-  init(after plan: Plan, root: Root?, last: UserNamespace?) {
+  init(after plan: Plan, last: UserNamespace?) {
     beginning = plan.beginning
     preparation = Preparation(like: plan)
-    stagingDirectory = root?.stagingDirectory
     guard let range = preparation.userNamespace else { return }
     self.last = range
     let step = last.map { range.firstID &- $0.firstID } ?? range.count
@@ -86,10 +83,10 @@ extension SupervisorServer {
   private static let restAfterMountNanoseconds: Int64 = 200_000_000
 
   /// A task like this one is being started: the next one may find a child.
-  func wantSpare(like plan: Plan, root: Root?) {
+  func wantSpare(like plan: Plan) {
     guard plan.canBegin else { return }
     let before = wantedSpares.first { $0.beginning == plan.beginning }
-    let wanted = WantedSpare(after: plan, root: root, last: before?.last)
+    let wanted = WantedSpare(after: plan, last: before?.last)
     wantedSpares.removeAll { $0.beginning == wanted.beginning }
     wantedSpares.insert(wanted, at: 0)
     if wantedSpares.count > Self.kinds { wantedSpares.removeLast() }
@@ -133,8 +130,7 @@ extension SupervisorServer {
     let name = ".spare-\(Clock.monotonicNanoseconds)"
     let directory = runtime.task(name)
     let cgroup = "\(cgroupName)/task/\(name)"
-    var preparation = wanted.preparation
-    preparation.layersPrefix = wanted.stagingDirectory.flatMap { staging.prefix(for: name, in: $0) }
+    let preparation = wanted.preparation
     do {
       try directory.create(withLogs: true)
       let out = try FileDescriptor.open(directory.outputPath, [.readWrite])
@@ -268,7 +264,6 @@ extension SupervisorServer {
     unwatch(spare.socket.socket.descriptor.number, token: spare.token)
     spare.process.handle.killAndReap()
     spare.directory.discard()
-    if let prefix = spare.preparation.layersPrefix { staging.remove(prefix) }
     removeLater(spare.cgroup)
   }
 
@@ -310,7 +305,7 @@ enum SpareChild {
   static func rehearse() {
     var sandbox = Sandbox(
       command: Command("sh", arguments: ["-c"], environment: (0..<16).map { "NAME_\($0)=\($0)" }))
-    sandbox.root = Root(taskDirectory: "/task", layersDirectory: "/layers", stagingDirectory: "/staging")
+    sandbox.root = Root(taskDirectory: "/task", layersDirectory: "/layers")
     sandbox.userNamespace = UserNamespace(firstID: 1 << 20)
     sandbox.mounts = (0..<4).map { .bind("/directory/\($0)", at: "/\($0)") }
     let spec = TaskSpec(id: "rehearsal", sandbox: sandbox, logs: LogSpec(directory: "/", task: "rehearsal"))

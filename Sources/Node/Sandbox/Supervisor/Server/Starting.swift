@@ -56,7 +56,7 @@ extension SupervisorServer {
           try undo(task, error)
         }
       }
-      if network == nil, !spec.isAttached { wantSpare(like: plan, root: spec.sandbox.root) }
+      if network == nil, !spec.isAttached { wantSpare(like: plan) }
     } catch {
       send(.failed(error), to: client, number: request)
     }
@@ -180,7 +180,6 @@ extension SupervisorServer {
         try Files.rename(spare.directory.path, to: directory.path)
       }
       let task = newTask(spec, cgroup: spare.cgroup, directory)
-      task.layersPrefix = spare.preparation.layersPrefix
       task.record.pid = spare.pid
       task.record.startTime = spare.startTime
       task.process = spare.process
@@ -374,9 +373,6 @@ extension SupervisorServer {
     guard let report = task.report else { return }
     unwatch(report.socket.descriptor.number, token: task.reportToken)
     task.report = nil
-    // What of it the task has not taken.
-    if let prefix = task.layersPrefix { staging.remove(prefix) }
-    task.layersPrefix = nil
     restBeforeSpares()
   }
 

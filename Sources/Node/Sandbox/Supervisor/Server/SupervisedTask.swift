@@ -36,8 +36,6 @@ final class SupervisedTask {
   var report: OpenSocket?
   var reportToken: UInt64 = 0
   var failure: Report?
-  /// Where layers were made for it before it was there, until it has taken them.
-  var layersPrefix: String?
   /// Who waits for the start.
   var starter: (client: UInt64, request: UInt64)?
   var output: LogStream?

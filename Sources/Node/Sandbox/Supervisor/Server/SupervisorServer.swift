@@ -52,7 +52,6 @@ final class SupervisorServer {
   /// Children that wait for a task, what kinds of them are wanted, most recent first, and when they are made.
   var spares: [Spare] = []
   var wantedSpares: [WantedSpare] = []
-  let staging = Staging()
   var spareAt: Int64?
   /// The spare child that has read the request which is being served, by its token.
   var announcedTo: UInt64?

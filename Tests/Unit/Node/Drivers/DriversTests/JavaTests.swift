@@ -89,7 +89,8 @@ import Testing
       "jar_path": "local/app.jar", "jvm_options": ["-Xss512k"], "args": ["one", "two words"],
     ])
     #expect(jar.command.name == "/usr/lib/jvm/java-17/bin/java")
-    #expect(jar.command.arguments == ["-Xmx192m", Self.attach, "-Xss512k", "-jar", "local/app.jar", "one", "two words"])
+    #expect(
+      jar.command.arguments == ["-Xmx192m", Self.attach, "-Xss512k", "-jar", "local/app.jar", "one", "two words"])
     #expect(jar.command.environment == ["JAVA_HOME=/usr/lib/jvm/java-17"] && jar.root?.entries == ChrootEntry.defaults)
     let old = try sandbox(["class": "org.Main", "class_path": "local/a:local/b", "java_version": "8"])
     #expect(old.command.arguments == ["-Xmx192m", Self.attach, "-cp", "local/a:local/b", "org.Main"])
@@ -118,7 +119,8 @@ import Testing
 
   @Test func aHeapThatTheJobChoosesStays() throws {
     for option in ["-Xmx10m", "-XX:MaxRAMPercentage=50", "-XX:MaxHeapSize=1g"] {
-      #expect(try sandbox(["class": "x", "jvm_options": [.string(option)]]).command.arguments == [Self.attach, option, "x"])
+      #expect(
+        try sandbox(["class": "x", "jvm_options": [.string(option)]]).command.arguments == [Self.attach, option, "x"])
       let told = try sandbox(["class": "x"], environment: ["JAVA_TOOL_OPTIONS=-Da=b \(option)"])
       #expect(told.command.arguments == [Self.attach, "x"])
     }
