@@ -113,8 +113,6 @@ class Cluster:
         (machine.configuration / "agent.hcl").write_text(text)
         if self.is_nomad:
             (machine.configuration / "quiet.hcl").write_text(quiet_nomad_configuration({}, "raw_exec"))
-        else:
-            (machine.configuration / "copies.hcl").write_text("client { copy_large_chroot = false }")
 
     def _start_servers(self) -> str | None:
         """Serai's cluster is closed, so its machines join by token. Returns the token for the nodes."""

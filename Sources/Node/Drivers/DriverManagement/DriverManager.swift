@@ -45,7 +45,7 @@ package actor DriverManager {
       roots: TaskRoots.Settings(
         stateDirectory: configuration.stateDirectory,
         otherDirectories: Self.hiddenDirectories(configuration),
-        copiesLargeDirectories: configuration.copiesLargeChroot),
+        copiesLargeDirectories: configuration.copiesLargeChroot == true),
       prepare: {
         await Self.closeAgentPorts(configuration, log: log)
         await Self.hideUserData(configuration, log: log)

@@ -224,6 +224,8 @@ public struct TaskStart: Sendable {
   public var devices: [DeviceNode] = []
   /// `NAME=directory`: where the loader and the shell find what its devices need; see `Sandbox.searchPaths`.
   public var searchPaths: [String] = []
+  /// The destinations of its templates, as paths in its root.
+  public var renderedPaths: [String] = []
   /// What its NVIDIA GPUs need in its root.
   public var gpuDriver: NVIDIADriver?
   /// The names of variables that may hold secrets, which the driver must not write to a disk.
@@ -355,8 +357,6 @@ public struct TaskDirectories: Equatable, Sendable {
   public var layers: String
   /// The writable layers of a container, which do not count against the ephemeral disk.
   public var containers: String { layers + "/.containers" }
-  /// Where layers of any task may be made ahead, on the same file system: `<alloc dir>/.staging`.
-  public var staging: String { Files.parent(of: allocation) + "/.staging" }
 
   /// The directories of a task under `<alloc dir>/<id>`.
   public init(allocation: String, task: String) {

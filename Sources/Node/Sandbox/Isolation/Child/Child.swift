@@ -83,7 +83,8 @@ public struct Child {
   var hostAccounts: (passwd: OpenFile?, group: OpenFile?)
   /// What was made before there was a task.
   var prepared: Prepared?
-  let notes = Notes()
+  /// There is no task yet, and nobody to tell anything.
+  var isAhead: Bool = false
   /// "/" is the task's own.
   var isInRoot = false
   /// Copies of bound directories that share mounts with the host, by place inside: they have to be made before the
@@ -97,6 +98,10 @@ public struct Child {
   var hostMounts: [[UInt8]] = []
   /// Overlays of mounts below chroot entries that have an upper layer.
   var writableSubmounts: [OpenFile] = []
+  /// The assembled directories. They stay writable until every mount has its place.
+  var assembled: [OpenFile] = []
+  /// The task's directory without the mounts on it, once a link leads there.
+  var jobFiles: OpenFile?
   /// Writable copies of the binds that are to belong to the task's user, who is known only later.
   var volumesOfUser: [(target: String, volume: OpenFile)] = []
   /// What to execute, once found.
@@ -134,10 +139,7 @@ public struct Child {
 
   /// Sends a record; when the supervisor is gone nobody needs it.
   func send(_ report: Report) {
-    if notes.areKeptBack {
-      notes.isOne = true
-      return
-    }
+    if isAhead { return }
     _ = try? UnixSocket.send(report.encoded, over: reportSocket, blocking: true)
   }
 
@@ -202,11 +204,12 @@ public struct Child {
     case .chrootEntry(let entry, let layers, let mayBeReadOnly, let reader):
       let readOnly: Bool = mayBeReadOnly && hasPlacesForMounts(entry)
       let isBound: Bool = try addBind(entry)
-      if !isBound, try !usePrepared(entry, layers: layers, readOnly: readOnly, reader: reader) {
-        try addEntry(entry, layers: layers, readOnly: readOnly, reader: reader)
-      }
+      if !isBound { try addEntry(entry, layers: layers, readOnly: readOnly, reader: reader) }
       addSubmounts(of: entry, layers: layers, readOnly: readOnly || isBound, reader: reader)
       try hideDirectories(of: entry, reader: reader)
+      giveWritableDirectories(of: entry, reader: reader)
+      try linkRenderedFiles(of: entry)
+      if isBound { try assemble(entry, reader: reader) }
     case .mountProc: try mountProc()
     case .placeProc(let readOnly):
       try place(proc, at: "/proc")
@@ -223,6 +226,7 @@ public struct Child {
     case .mount(let mount): try addMount(mount)
     case .file(let file): try write(file)
     case .pivot:
+      for mount in assembled { try DetachedMount.set([.readOnly], mountOf: mount.descriptor) }
       try pinAccountFiles()
       try pivot()
     case .hostname(let name):

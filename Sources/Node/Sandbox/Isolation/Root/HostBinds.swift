@@ -24,8 +24,6 @@ extension Child {
     guard let mount = makeBind(of: entry) else { return false }
 
     let target = try openTarget(entry.target, directory: true, followLinks: false)
-    guard try ownFiles(entry, at: target) == nil else { return false }
-
     try DetachedMount.attach(mountOf: mount.descriptor, to: target)
     return true
   }
@@ -62,7 +60,7 @@ extension Child {
     bindNamespaces[wanted] = try? OpenFile(
       UserNamespaceHelper(owner: ids.firstID).open(map: owners.text, groups: groups.text, proc: proc.descriptor))
     // A spare does this once, when it has made everything.
-    if !notes.areKeptBack { countProcessesAfresh() }
+    if !isAhead { countProcessesAfresh() }
     return bindNamespaces[wanted]
   }
 
