@@ -271,8 +271,8 @@ let modules: [Target] = [
   module(
     "Node/Storage/Volumes",
     [
-      "Async", "ClientConfig", "Codec", "Drivers", "GRPC", "Isolation", "Lifecycle", "Linux", "Log", "Model",
-      "ServerConnection", "Storage", "Supervisor", "Transfer", "Transport", "Workload",
+      "AWS", "Async", "ClientConfig", "Cloud", "Codec", "Drivers", "GRPC", "HTTP", "Isolation", "Lifecycle", "Linux",
+      "Log", "Model", "ServerConnection", "Storage", "Supervisor", "Transfer", "Transport", "Workload",
     ]),
 
   module(

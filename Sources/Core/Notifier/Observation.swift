@@ -2,7 +2,7 @@ internal import Codec
 
 /// What a webhook can subscribe to.
 public enum Topic: String, CaseIterable, Sendable {
-  case job, deployment, periodic, node, device, certificate
+  case job, deployment, periodic, node, device, certificate, backup
 
   /// False for the topics that report failures, which are never resolved.
   var canRecover: Bool { self != .deployment && self != .periodic }

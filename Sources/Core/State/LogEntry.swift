@@ -74,6 +74,7 @@ public enum LogEntry: Sendable, Equatable {
     switch self {
     case .trustChange, .clusterNaming: 7
     case .nodeDeregistration(let value) where value.revokedUntil != nil: 7
+    case .hostVolumeChange(let value) where value.volume?.usesBackups == true: 7
     default: releasedFormat
     }
   }

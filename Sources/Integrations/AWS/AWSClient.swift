@@ -35,7 +35,7 @@ public final class AWSClient: Sendable {
   public func call(_ service: AWSService, _ action: String, _ parameters: [String: String] = [:])
     async throws(AWSError) -> XMLNode
   {
-    let body: [UInt8] = try await send(.query(service, action, parameters), to: service, action: action)
+    let body: [UInt8] = try await send(.query(service, action, parameters), to: service, action: action).body
     guard let root = XMLNode(parsing: body), root.name == action + "Response" else {
       throw AWSError("the response to \(action) is not AWS's: check the endpoint")
     }
@@ -64,7 +64,7 @@ public final class AWSClient: Sendable {
     ]
     let request: HTTPClientRequest = HTTPClientRequest(
       method: .post, url: "", headers: headers, body: JSON.encode(json), timeout: .seconds(30))
-    let body: [UInt8] = try await send(request, to: service, action: action)
+    let body: [UInt8] = try await send(request, to: service, action: action).body
     guard let result = try? JSON.decode(JSONValue.self, from: body, limits: .request) else {
       throw AWSError("the response to \(action) is not AWS's: check the endpoint")
     }
@@ -72,15 +72,16 @@ public final class AWSClient: Sendable {
   }
 
   /// Repeats a request with exponential backoff and jitter while its failure is transient.
-  private func send(_ request: HTTPClientRequest, to service: AWSService, action: String)
-    async throws(AWSError) -> [UInt8]
+  /// - Parameter request: its `url` is what follows the service's own.
+  func send(_ request: HTTPClientRequest, to service: AWSService, action: String)
+    async throws(AWSError) -> (headers: HTTPHeaders, body: [UInt8])
   {
     var backoff: Backoff = Backoff(first: .milliseconds(400), limit: .milliseconds(12_800))
     while true {
       do throws(AWSError) {
-        let (status, body) = try await chain.http.exchange(signed(request, for: service))
-        guard status == 200 else { throw AWSError(action: action, status: status, body: body) }
-        return body
+        let (status, headers, body) = try await chain.http.answer(to: signed(request, for: service))
+        guard (200..<300).contains(status) else { throw AWSError(action: action, status: status, body: body) }
+        return (headers, body)
       } catch {
         if error.isExpiry { lease.withLock { $0 = nil } }
         guard error.isTransient || error.isExpiry, backoff.attempts + 1 < chain.configuration.attempts,
@@ -96,7 +97,7 @@ public final class AWSClient: Sendable {
     let region: String = try await region()
     let key: AWSCredentials = try await credentials(region: region)
     var request: HTTPClientRequest = request
-    request.url = chain.configuration.url(of: service, region: region)
+    request.url = chain.configuration.url(of: service, region: region) + request.url
     request.signature = AWSSignature(
       accessKeyID: key.accessKeyID, secretKey: key.secretKey, sessionToken: key.sessionToken, region: region,
       service: service.name)

@@ -64,5 +64,6 @@ public struct AWSService: Sendable {
   /// Container tasks. JSON protocol.
   public static let ecs: AWSService = AWSService(
     name: "ecs", variableSuffix: "ECS", version: "AmazonEC2ContainerServiceV20141113")
+  static let s3: AWSService = AWSService(name: "s3", variableSuffix: "S3", version: "2006-03-01")
   static let sts: AWSService = AWSService(name: "sts", variableSuffix: "STS", version: "2011-06-15")
 }

@@ -47,9 +47,14 @@ public struct InstanceMetadata: Sendable {
 extension HTTPClient {
   /// The status and the whole body of the response to a request.
   func exchange(_ request: HTTPClientRequest) async throws(AWSError) -> (status: Int, body: [UInt8]) {
+    let (status, _, body) = try await answer(to: request)
+    return (status, body)
+  }
+
+  func answer(to request: HTTPClientRequest) async throws(AWSError) -> (Int, HTTPHeaders, [UInt8]) {
     do {
       let response: HTTPClientResponse = try await self.request(request)
-      return (Int(response.status.rawValue), try await response.bytes(upTo: 32 << 20))
+      return (Int(response.status.rawValue), response.headers, try await response.bytes(upTo: 32 << 20))
     } catch {
       throw AWSError(error)
     }

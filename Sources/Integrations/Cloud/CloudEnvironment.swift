@@ -27,12 +27,15 @@ public struct CloudEnvironment: Sendable {
   /// A variable that is set and not empty.
   subscript(name: String) -> String? { variables[name].flatMap { $0.isEmpty ? nil : $0 } }
 
+  /// How these variables say to reach AWS.
+  public var aws: AWSConfiguration { AWSConfiguration(environment: variables) }
+
   /// The cloud that the DMI data names.
-  public var vendor: CloudVendor? { .detect(AWSConfiguration(environment: variables)) }
+  public var vendor: CloudVendor? { .detect(aws) }
 
   /// The URL of a cloud's metadata service: the configured one, else the standard address on a machine of that cloud.
   func metadataEndpoint(of cloud: CloudVendor) -> String? {
-    if cloud == .aws { return InstanceMetadata.endpoint(AWSConfiguration(environment: variables), vendor: vendor) }
+    if cloud == .aws { return InstanceMetadata.endpoint(aws, vendor: vendor) }
     let given: String? = cloud == .gce ? self["GCE_METADATA_HOST"] ?? self["GCE_ENV_URL"] : self["AZURE_ENV_URL"]
     return given.map { Self.origin(of: URLParts($0).scheme == nil ? "http://" + $0 : $0) }
       ?? (vendor == cloud ? Self.metadataAddress : nil)

@@ -26,7 +26,8 @@ public struct API: Sendable {
     + deploymentRoutes + nodeRoutes + namespaceRoutes + serviceRoutes + catalogRoutes + meshRoutes
     + clientRoutes + imageRoutes + volumeArchiveRoutes + agentRoutes
     + membershipRoutes + metricsRoutes + certificateRoutes + notifyRoutes
-    + operatorRoutes + searchRoutes + eventRoutes + variableRoutes + hostVolumeRoutes + volumeRoutes + jobStatusRoutes
+    + operatorRoutes + searchRoutes + eventRoutes + variableRoutes + hostVolumeRoutes + volumeBackupRoutes
+    + volumeRoutes + jobStatusRoutes
     + joinTokenRoutes + identityRoutes + authMethodRoutes + loginRoutes + aclRoutes
 
   /// The API over an agent's parts.

@@ -43,7 +43,8 @@ enum CommandRegistry {
     Group(firstWords: ["volume", "plugin"]) {
       [
         volumeStatus, volumeInit, volumeCreate, volumeRegister, volumeDeregister, volumeDelete, volumeDetach,
-        volumeExport, volumeImport, volumeMove, volumeRecover, volumeSnapshotCreate, volumeSnapshotList,
+        volumeExport, volumeImport, volumeMove, volumeRecover, volumeBackup, volumeBackups, volumeRestore,
+        volumeSnapshotCreate, volumeSnapshotList,
         volumeSnapshotDelete, volumeClaimList, volumeClaimDelete, pluginStatus,
       ]
     },

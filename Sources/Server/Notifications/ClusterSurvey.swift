@@ -7,7 +7,7 @@ internal import Notifier
 internal import Scheduler
 internal import State
 
-/// Reads from the state how jobs, deployments, periodic runs, nodes and devices are doing. It judges no health of its own.
+/// Reads from the state how jobs, deployments, periodic runs, nodes, devices and backups are doing. It judges no health of its own.
 struct ClusterSurvey {
   let state: StateReader
   let now: Timestamp
@@ -22,6 +22,7 @@ struct ClusterSurvey {
     all += nodes.flatMap(devices)
     all += state.jobs.compactMap { observe($0.value) }
     all += state.deployments.compactMap { observe($0.value.value) }
+    all += state.hostVolumes.compactMap { observeBackups(of: $0.value.value) }
     return all
   }
 
@@ -98,6 +99,22 @@ struct ClusterSurvey {
 
   private static func page(_ job: JobKey) -> String {
     "jobs/\(percentEncoded(job.id))@\(percentEncoded(job.namespace))"
+  }
+
+  // MARK: volumes
+
+  private func observeBackups(of volume: DynamicHostVolume) -> Observation? {
+    guard volume.backup != nil else { return nil }
+
+    let isLate = volume.isBackupLate(at: now)
+    let last = volume.newestBackup.map { "the last is from \($0.time)" } ?? "it has none outside its own node"
+    return Observation(
+      .backup, id: volume.id.description, isLate ? .problem : .fine,
+      summary:
+        "The backup of volume \(Self.title(JobKey(volume.namespace, volume.name))) is \(isLate ? "late" : "on time")",
+      cause: isLate ? [last, volume.transferProblem].filter { !$0.isEmpty }.joined(separator: "; ") : "",
+      namespace: volume.namespace, name: volume.name,
+      page: "storage/volumes/dynamic/\(volume.id)@\(percentEncoded(volume.namespace))")
   }
 
   // MARK: nodes

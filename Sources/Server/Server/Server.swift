@@ -41,6 +41,8 @@ public final class Server: Subsystem {
   public let hostVolumes: HostVolumeEndpoints
   /// Their moves between nodes.
   public let volumeMoves: VolumeMoveEndpoints
+  /// Backups and restores of dynamic host volumes.
+  public let volumeBackups: VolumeBackupEndpoints
   /// Intentions and the mesh's certificates.
   public let mesh: MeshEndpoints
   /// Reaches other regions.
@@ -122,6 +124,7 @@ public final class Server: Subsystem {
     csi = CSIEndpoints(base: base, keyring: keyring, clients: clients)
     hostVolumes = HostVolumeEndpoints(base: base, clients: clients)
     volumeMoves = VolumeMoveEndpoints(base: base, clients: clients, dryRuns: dryRuns)
+    volumeBackups = VolumeBackupEndpoints(base: base, clients: clients, dryRuns: dryRuns)
     keys = KeyRotation(base: base, keyring: keyring, variables: variables, identities: identities, mesh: mesh, csi: csi)
     replication = Replication(base: base, regions: regions, acl: acl)
     snapshots = SnapshotEndpoints(base: base, disk: base.core.disk, keyring: keyring, variables: variables)
@@ -168,6 +171,7 @@ public final class Server: Subsystem {
       joining.keepAdmittingServers, identities.maintainSigningKeys, mesh.keepMeshAuthorities,
       csi.keepAttachingCSIVolumes, rollouts.keepRollingOut, keys.keepActivatingKeys,
       volumeMoves.keepMovingVolumes, volumeMoves.keepDrainingVolumes, hostVolumes.keepAdoptingVolumes,
+      volumeBackups.keepBackingUpVolumes,
     ]
     if authoritativeRegion != configuration.region { duties.append(replication.keepReplicating) }
     work.withLock { work in

@@ -25,6 +25,10 @@ extension DynamicHostVolume {
           + "To use it, run `serai volume recover -node \(copy.nodeID) \(asCommandTarget)`")
     }
 
+    if let backup = backups.last(where: { !$0.isReplacedData }) {
+      sentences.append("To go back to the backup of \(backup.time), run `serai volume restore \(asCommandTarget)`")
+    }
+
     if isMovable, own.condition == .unusable || own.condition == .absent {
       sentences.append("To start afresh without the data, run `serai volume recover -empty \(asCommandTarget)`")
     }

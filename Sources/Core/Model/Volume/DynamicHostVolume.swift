@@ -38,6 +38,14 @@ public struct DynamicHostVolume: Record {
   public var moveProblem: String = ""
   /// Once it has moved, the node that it was created on, which its file may still name.
   public var firstNodeID: Identifier = .none
+  /// When and where it is backed up.
+  public var backup: VolumeBackupPolicy?
+  /// The backups that the servers know of, oldest first.
+  public var backups: [VolumeBackup] = []
+  /// The backup or restore in progress.
+  public var transfer: VolumeTransfer?
+  /// Why the last backup or restore has failed.
+  public var transferProblem: String = ""
   /// The allocations that use it; only in answers.
   public var allocations: [AllocationListStub] = []
   /// Log index of its creation.
@@ -87,6 +95,10 @@ public struct DynamicHostVolume: Record {
     v.field(21, "Move", &move, .omitEmpty)
     v.field(22, "MoveProblem", &moveProblem, .omitEmpty)
     v.field(23, "FirstNodeID", &firstNodeID, .omitEmpty)
+    v.field(200, "Backup", &backup, .omitEmpty)
+    v.field(201, "Backups", &backups, .omitEmpty)
+    v.field(202, "Transfer", &transfer, .omitEmpty)
+    v.field(203, "TransferProblem", &transferProblem, .omitEmpty)
   }
 }
 

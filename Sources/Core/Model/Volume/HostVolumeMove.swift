@@ -53,7 +53,7 @@ public struct HostVolumeMove: Record {
   }
 }
 
-/// Opens the stream over which the target of a move copies the volume.
+/// Opens the stream over which the target of a move, a backup or a restore copies the data.
 public struct HostVolumeDataRequest: Record {
   /// Of the target to a server.
   public static let method: String = "HostVolume.Data"
@@ -66,10 +66,12 @@ public struct HostVolumeDataRequest: Record {
   public var secretID: Identifier = .none
   /// The volume's id.
   public var volume: Identifier = .none
-  /// The move's id.
+  /// The id of the move or the transfer.
   public var move: Identifier = .none
-  /// The source is to refuse unless it has withdrawn the volume.
+  /// The source is to refuse unless it has withdrawn the volume. For a backup it freezes the writers instead.
   public var isFinal: Bool = false
+  /// The volume's record if this is for its `transfer`. The server fills it in.
+  public var transferring: DynamicHostVolume?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -81,6 +83,7 @@ public struct HostVolumeDataRequest: Record {
     v.field(3, "Volume", &volume)
     v.field(4, "Move", &move)
     v.field(5, "IsFinal", &isFinal)
+    v.field(200, "Transferring", &transferring)
   }
 }
 

@@ -11,6 +11,10 @@ extension DynamicHostVolume {
     move = old?.move
     moveProblem = old?.moveProblem ?? ""
     firstNodeID = old?.firstNodeID ?? Identifier.none
+    backups = old?.backups ?? []
+    transfer = old?.transfer
+    transferProblem = old?.transferProblem ?? ""
+    backup?.canonicalize()
     if let old {
       if name.isEmpty { name = old.name }
       if pluginID.isEmpty { pluginID = old.pluginID }
@@ -58,6 +62,9 @@ extension DynamicHostVolume {
         "invalid constraint \(constraint.operand): volumes of one name are always on distinct hosts; remove it")
     }
     require(!migrate || pluginID == "mkdir" && hostPath.isEmpty, "migrate is for volumes that the plugin mkdir creates")
+    require(
+      backup == nil || pluginID == "mkdir" && hostPath.isEmpty, "backup is for volumes that the plugin mkdir creates")
+    found += backup?.problems ?? []
     guard let old else { return found }
     require(name == old.name, "the name of a volume cannot be changed from \"\(old.name)\"")
     require(

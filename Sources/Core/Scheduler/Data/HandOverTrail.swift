@@ -62,10 +62,17 @@ package struct HandOverTrail: Sendable {
   /// The copy that the servers may adopt without an operator.
   package func adoptableCopy(of volume: DynamicHostVolume, _ state: StateReader) -> DataCopy? {
     assert(next == nil, "the trail has not been followed to its end")
-    guard copies.count > 1, !isEndless, let last = copies.last, last.condition == .complete else { return nil }
+    guard copies.count > 1, !isEndless, let last = copies.last else { return nil }
+
+    // No task has written on the target of a move that was cut short in its last copy, so its source has all the data.
+    let sender = copies[copies.count - 2]
+    let move = sender.condition == .withdrawn ? sender.volume?.move?.id : nil
+    let isCutShort = move != nil && last.condition == .partial && last.volume?.move?.id == move
+    guard isCutShort || last.condition == .complete else { return nil }
 
     // Two copies that are both offered may both have been written to.
-    return state.nodes(offering: volume).allSatisfy { $0 == last.nodeID } ? last : nil
+    let copy = isCutShort ? sender : last
+    return state.nodes(offering: volume).allSatisfy { $0 == copy.nodeID } ? copy : nil
   }
 
   // MARK: Disks

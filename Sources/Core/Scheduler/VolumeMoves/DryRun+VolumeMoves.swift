@@ -1,5 +1,5 @@
-import Codec
-import Model
+package import Codec
+package import Model
 import State
 
 /// The scheduler chooses where volumes move: it places their users as if each node that could take the volumes had them.
@@ -37,16 +37,20 @@ extension DryRun {
       throw .volume(error.message)
     }
 
+    // A volume joins its backups only if no other node fits. It is then backed up elsewhere at once.
+    let holders = volumes.compactMap(\.newestBackup?.nodeID).filter { !request.avoidedNodes.contains($0) }
+    let avoided = holders.filter { !$0.isNone } + request.avoidedNodes
+
     // Jobs that do not run may exclude each other, so they get their way only if one node suits all.
     let essential = Self.essential(among: users)
     let ofAll =
       essential.count == users.count
-      ? nil : try? node(for: users, with: volumes, among: nodes, avoiding: request.avoidedNodes)
+      ? nil : try? node(for: users, with: volumes, among: nodes, avoiding: avoided)
     let target: Identifier
-    if let ofAll, !request.avoidedNodes.contains(ofAll) {
+    if let ofAll, !avoided.contains(ofAll) {
       target = ofAll
     } else {
-      target = try node(for: essential, with: volumes, among: nodes, avoiding: request.avoidedNodes)
+      target = try node(for: essential, with: volumes, among: nodes, avoiding: avoided)
     }
 
     for position in volumes.indices {
@@ -56,6 +60,31 @@ extension DryRun {
     let move = VolumeMove(volumes)
     try holdCapacity(for: essential, of: move)
     return move
+  }
+
+  /// Chooses a node other than its own for a volume that is restored. The backup's node comes first, since it has the data.
+  package func node(restoring backup: VolumeBackup, of volume: DynamicHostVolume, asked: Identifier?, region: String)
+    throws(HostVolumePlacement.Failure) -> Identifier
+  {
+    // It needs what the target of a move needs.
+    var arriving = volume
+    arriving.move = HostVolumeMove()
+    arriving.move?.source = volume.nodeID
+    arriving.move?.sizeMB = Int(max(backup.sizeBytes, 0) >> 20) + 1
+
+    let nodes = try HostVolumePlacement.nodes(for: [arriving], asked: asked, state: reader, region: region)
+      .filter(reader.servesBackups)
+    let holder = nodes.filter { $0 == backup.nodeID }
+    guard let fallback = holder.first ?? nodes.first else {
+      throw HostVolumePlacement.Failure(message: "the nodes that could take the volume must be upgraded first")
+    }
+
+    // The data is worth having even if its jobs fit nowhere yet.
+    let users = Self.essential(among: reader.users(of: [volume]))
+    for choice in [holder, nodes] where !choice.isEmpty {
+      if let found = try? node(for: users, with: [arriving], among: choice, avoiding: []) { return found }
+    }
+    return fallback
   }
 
   /// Throws unless the target of a move can still take the users that run.

@@ -8,6 +8,10 @@ internal import State
 let hostVolumeRoutes: [Route] = [
   Route([.put, .post], "/v1/volume/host/create", .server, .hostVolume(.hostVolumeCreate)) { request, context in
     let specification: DynamicHostVolume = try request.hostVolume()
+    // A backup in S3 takes the data out of the cluster.
+    if specification.backup?.bucket.isEmpty == false {
+      try request.require(.hostVolumeExport, on: specification.namespace)
+    }
     if let existing = try context.theServer().hostVolumes.existingHostVolume(like: specification) {
       return try request.answer(existing)
     }

@@ -41,6 +41,16 @@ struct ClientMethod: Sendable {
     HostVolumeMove.method: .call(by: .server, reading: DynamicHostVolume.self) { client, request in
       Binary.encode(try await client.takeMoveStep(try decoded(request)))
     },
+    BackupManifest.transferMethod: .call(by: .server, reading: DynamicHostVolume.self) { client, request in
+      Binary.encode(try await client.takeTransferStep(try decoded(request)))
+    },
+    BackupManifest.listMethod: .call(by: .server, reading: BackupManifest.self) { client, request in
+      Binary.encode(try await client.backups(like: try decoded(request)))
+    },
+    BackupManifest.deleteMethod: .call(by: .server, reading: BackupManifest.self) { client, request in
+      try await client.deleteBackup(try decoded(request))
+      return Binary.encode(BackupManifests())
+    },
     HostVolumeDataRequest.methodOfNode: .stream(by: .server, reading: HostVolumeDataRequest.self) {
       client, request, stream in
       try await client.sendVolumeData(try decoded(request), to: stream)

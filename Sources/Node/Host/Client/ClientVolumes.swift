@@ -2,6 +2,7 @@ internal import ClientConfig
 internal import Codec
 package import Model
 internal import Runner
+internal import ServerConnection
 internal import Transport
 package import Volumes
 package import Workload
@@ -42,23 +43,67 @@ extension Client {
 
   /// The servers know whether the node offers the volume before they get the answer.
   func takeMoveStep(_ volume: DynamicHostVolume) async throws(RPCError) -> HostVolumeOutcome {
-    guard let features, let servers else { throw RPCError(.unavailable, "the client has not started yet") }
-
-    let outcome: HostVolumeOutcome
-    do throws(ClientError) {
-      outcome = try await features.hostVolumes.takeMoveStep(volume, servers: servers) { await self.mayUse(volume.name) }
-    } catch {
-      throw RPCError(
-        error.code == .invalid ? .invalid : .unavailable, "node \"\(registeredNode.name)\": \(error.message)")
+    let outcome = try await answering { volumes, servers in
+      try await volumes.takeMoveStep(volume, servers: servers) { await self.mayUse(volume.name) }
     }
 
     if volume.move?.phase != .copying, !outcome.isUnfinished { await refreshNode() }
     return outcome
   }
 
+  /// The servers know what the node offers, and what space it has left, before they get the last answer.
+  func takeTransferStep(_ volume: DynamicHostVolume) async throws(RPCError) -> HostVolumeOutcome {
+    let outcome: HostVolumeOutcome
+    do throws(RPCError) {
+      outcome = try await answering { try await $0.takeTransferStep(volume, self.transferContext(of: volume, $1)) }
+    } catch {
+      // A restore that has failed may have taken the volume out of use.
+      await refreshNode()
+      throw error
+    }
+
+    if !outcome.isUnfinished { await refreshNode() }
+    return outcome
+  }
+
+  func backups(like wanted: BackupManifest) async throws(RPCError) -> BackupManifests {
+    var list = BackupManifests()
+    list.manifests = try await answering { volumes, _ in try await volumes.backups(like: wanted) }
+    return list
+  }
+
+  func deleteBackup(_ manifest: BackupManifest) async throws(RPCError) {
+    try await answering { volumes, _ in try await volumes.deleteBackup(manifest) }
+  }
+
   func sendVolumeData(_ request: HostVolumeDataRequest, to stream: RPCStream) async throws {
-    guard let features else { throw RPCError(.unavailable, "the client has not started yet") }
-    try await features.hostVolumes.sendData(request, to: stream)
+    guard let features, let servers else { throw RPCError(.unavailable, "the client has not started yet") }
+    guard let volume = request.transferring, let transfer = volume.transfer else {
+      return try await features.hostVolumes.sendData(request, to: stream)
+    }
+    try await features.hostVolumes.sendData(for: transfer, request, to: stream, transferContext(of: volume, servers))
+  }
+
+  private nonisolated func transferContext(of volume: DynamicHostVolume, _ servers: ServerLink) -> TransferContext {
+    TransferContext(
+      servers: servers, archiver: { try await self.archiver(of: .dynamic(volume.id, namespace: volume.namespace)) },
+      isInUse: { await self.mayUse(volume.name) })
+  }
+
+  /// The code `invalid` tells the servers that repeating the call cannot help.
+  private func answering<Value: Sendable>(_ work: @Sendable (DynamicHostVolumes, ServerLink) async throws -> Value)
+    async throws(RPCError) -> Value
+  {
+    guard let features, let servers else { throw RPCError(.unavailable, "the client has not started yet") }
+
+    do {
+      return try await work(features.hostVolumes, servers)
+    } catch {
+      let own = error as? ClientError
+      throw RPCError(
+        own?.code == .invalid ? .invalid : .unavailable,
+        "node \"\(registeredNode.name)\": \(own?.message ?? "\(error)")")
+    }
   }
 
   /// Nobody knows which volumes a task without a record has.

@@ -9,7 +9,7 @@ package struct HardLinks {
 
   package static let mostBytes: Int = 64 << 20
   /// A slot of the dictionary, which is about half full.
-  private static let bytesPerFile: Int = 48
+  package static let bytesPerFile: Int = 48
 
   private let limit: Int
   private var names: PackedNames = .init()

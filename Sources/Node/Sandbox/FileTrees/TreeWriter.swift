@@ -88,11 +88,13 @@ package final class TreeWriter {
   }
 
   /// Gives an earlier entry another name. If that entry is a symbolic link, the link itself gets the name.
-  package func makeHardLink(_ path: TreePath, to first: TreePath) throws(SystemError) {
+  /// - Parameter otherRoot: of the tree that has `first`, if that is not this one.
+  package func makeHardLink(_ path: TreePath, to first: TreePath, in otherRoot: OpenFile? = nil) throws(SystemError) {
     let firstName = try Self.checkedName(of: first)
-    let home = try existingDirectory(first.parent)
+    let home =
+      if let otherRoot { try otherRoot.open(first.parent, .directory) } else { try existingDirectory(first.parent) }
     // tar stores a file that it was given twice as a link to itself.
-    if path == first, try home.status(of: firstName) != nil { return }
+    if otherRoot == nil, path == first, try home.status(of: firstName) != nil { return }
 
     try create(path) { parent, name throws(SystemError) in
       try home.call("link", on: firstName) { source, old in

@@ -29,6 +29,10 @@ public struct ServerMetrics: Subsystem {
     }
     await addJobs(of: state, to: &readings, includingDispatched: options.publishesDispatchedJobs)
     addNodesAndLocks(of: state, to: &readings)
+    for volume in state.hostVolumes.map(\.value.value) where volume.usesBackups {
+      let labels = ["namespace": volume.namespace, "volume": volume.name, "volume_id": volume.id.description]
+      readings.gauge("host_volume.backup_age_seconds", volume.backupAge(at: now).seconds, labels)
+    }
     // It fails on a server that has just lost the lead.
     guard let servers = try? await operations.health() else { return }
     let voters: [ServerHealth] = servers.filter(\.voter)

@@ -53,6 +53,7 @@ public struct HostVolumeEndpoints: Subsystem {
       try Self.requireNoVolumeInside(current, state)
       // A move that has lost a node for good never ends by itself.
       if force, current.move?.phase.isReversible == false { current.move = nil }
+      if force || current.transfer?.restoring == nil { current.transfer = nil }
       try Self.requireSettled(current)
       current.state = DynamicHostVolume.unavailable
       return Self.entry(storing: current)
@@ -123,12 +124,17 @@ public struct HostVolumeEndpoints: Subsystem {
     if ["", "all"].contains(volume.nodePool) { volume.nodePool = stored.nodePool }
     volume.state = DynamicHostVolume.ready
     _ = try await core.propose { [volume] state throws(ServerError) in
-      guard try Self.hostVolume(id, volume.namespace, in: state).modifyIndex == stored.modifyIndex else {
+      // Backups go on meanwhile.
+      let current = try Self.hostVolume(id, volume.namespace, in: state)
+      var expected = stored.withBackups(of: current)
+      expected.modifyIndex = current.modifyIndex
+      expected.modifyTime = current.modifyTime
+      guard current == expected else {
         throw ServerError(
           .conflict, "volume \(id) was changed by another request meanwhile: repeat this one with -id \(id)")
       }
       var payload: HostVolumeChange = HostVolumeChange()
-      payload.volume = volume
+      payload.volume = volume.withBackups(of: current)
       payload.evaluations = systemEvaluations(for: .none, state)
       return .hostVolumeChange(payload)
     }
@@ -180,6 +186,7 @@ public struct HostVolumeEndpoints: Subsystem {
     guard problems.isEmpty else {
       throw ServerError(.invalid, "volume validation failed: \(problems.joined(separator: "; "))")
     }
+    if let bucket = volume.backup?.bucket, !bucket.isEmpty { try requireBucket(bucket, in: volume.namespace, state) }
     guard let old else { return volume }
 
     // A further capability takes nothing from the volume's users, and lets their jobs change to it without a stop.
@@ -198,7 +205,19 @@ public struct HostVolumeEndpoints: Subsystem {
     return volume
   }
 
+  /// Nodes reach S3 with their own credentials, which are not for tenants who are not trusted.
+  static func requireBucket(_ address: String, in namespace: String, _ state: StateReader) throws(ServerError) {
+    guard BucketAddress(address) != nil else {
+      throw ServerError(.invalid, "\"\(address)\" is not an address such as s3://bucket/prefix")
+    }
+    guard state.namespace(namespace)?.value.isStrict == true else { return }
+    throw ServerError(.invalid, "the strict isolation of namespace \"\(namespace)\" allows backups only to a node")
+  }
+
   static func requireSettled(_ volume: DynamicHostVolume) throws(ServerError) {
+    guard volume.transfer?.restoring == nil else {
+      throw ServerError(.conflict, "volume \(volume.id) is being restored: wait for that")
+    }
     guard volume.move != nil else { return }
     throw ServerError(
       .conflict,
@@ -261,6 +280,14 @@ public struct HostVolumeEndpoints: Subsystem {
 extension DynamicHostVolume {
   /// The size of a volume with `enforce_capacity` that asks for none.
   private static let defaultCapacityBytes: Int64 = 1 << 30
+
+  fileprivate func withBackups(of other: DynamicHostVolume) -> DynamicHostVolume {
+    var volume = self
+    volume.backups = other.backups
+    volume.transfer = other.transfer
+    volume.transferProblem = other.transferProblem
+    return volume
+  }
 
   /// Decides whether the kernel holds a volume of `mkdir` to its capacity. That is settled when it is created, because the node
   /// lays out its files for it.

@@ -58,6 +58,6 @@ extension DynamicHostVolume {
       requestedCapacityMinBytes == wanted.requestedCapacityMinBytes
       && requestedCapacityMaxBytes == wanted.requestedCapacityMaxBytes
     let hasUse = requestedCapabilities == wanted.requestedCapabilities && migrate == wanted.migrate
-    return hasPlace && hasPlugin && hasSize && hasUse
+    return hasPlace && hasPlugin && hasSize && hasUse && backup == wanted.backup
   }
 }

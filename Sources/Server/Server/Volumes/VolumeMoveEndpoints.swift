@@ -124,21 +124,31 @@ public struct VolumeMoveEndpoints: Subsystem {
     }
   }
 
-  /// Connects the target of a move, and no other node, with its source.
+  /// Connects the target of a move or a transfer, and no other node, with its source.
   /// - Parameter isRelayed: the request comes from another server, which has found the source connected to this one.
   func relayData(_ request: HostVolumeDataRequest, isRelayed: Bool, to stream: RPCStream) async throws {
-    guard let move = reader.hostVolumes[request.volume]?.value.move, move.id == request.move,
-      move.target == request.nodeID, move.phase.isReversible
-    else { throw RPCError(.permissionDenied, "volume \(request.volume) is not moving to node \(request.nodeID)") }
-
     var onward: HostVolumeDataRequest = request
     onward.secretID = .none
-    if let source = clients.connection(toNode: move.source) {
+    onward.transferring = nil
+
+    let volume = reader.hostVolumes[request.volume]?.value
+    let node: Identifier
+    if let move = volume?.move, move.id == request.move, move.target == request.nodeID, move.phase.isReversible {
+      node = move.source
+    } else if let volume, let transfer = volume.transfer, transfer.id == request.move, transfer.target == request.nodeID
+    {
+      node = transfer.restoring?.nodeID ?? volume.nodeID
+      onward.transferring = volume
+    } else {
+      throw RPCError(.permissionDenied, "volume \(request.volume) is not being copied to node \(request.nodeID)")
+    }
+
+    if let source = clients.connection(toNode: node) {
       return try await stream.relay(to: source, method: HostVolumeDataRequest.methodOfNode, onward)
     }
 
-    guard !isRelayed, let server = await clients.connection(toServerOf: move.source) else {
-      throw RPCError(.unavailable, "node \(move.source) is not connected")
+    guard !isRelayed, let server = await clients.connection(toServerOf: node) else {
+      throw RPCError(.unavailable, "node \(node) is not connected")
     }
     try await stream.relay(to: server, method: ServerRPC.relayVolumeData, onward)
   }

@@ -65,7 +65,7 @@ extension HostVolumeEndpoints {
     guard volume.isMovable else {
       throw ServerError(.invalid, "the plugin mkdir has not made volume \"\(volume.name)\", so it has no other copies")
     }
-    if volume.move?.phase.isReversible == true { try Self.requireSettled(volume) }
+    if volume.move?.phase.isReversible != false { try Self.requireSettled(volume) }
     try Self.requireUnused(volume, reader)
 
     let path = try await offer(copy, of: volume)
@@ -223,6 +223,7 @@ extension HostVolumeEndpoints {
       found.hostPath = path
       found.state = DynamicHostVolume.ready
       found.moveProblem = ""
+      found.transfer = nil
 
       var change = HostVolumeChange(found, entering: nil)
       change.evaluations = systemEvaluations(for: .none, state)

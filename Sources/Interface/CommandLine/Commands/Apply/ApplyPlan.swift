@@ -32,6 +32,7 @@ struct ApplyPlan {
     let newVolumeFiles = Set(volumes.filter { $0.difference.kind == .added }.map(\.path))
     for entry in folder.hostVolumes where newVolumeFiles.contains(entry.path) {
       do {
+        try invocation.requireNoBackups(of: entry.value)
         for job in planned { try job.requireNoEarlierData(in: entry.value) }
       } catch let failure as CommandFailure {
         problems.add(failure, in: entry.path)

@@ -14,7 +14,7 @@ extension PlannedJob {
 
     throw CommandFailure(
       "job \"\(job.id)\" has run with host volume \"\(volume.name)\", which no longer exists, and would start on an empty "
-        + "one. To restore a backup, stop the job, and run `serai volume create <this file>` and import it. "
+        + "one. To restore an export, stop the job, and run `serai volume create <this file>` and import it. "
         + "To start empty, run only that command. Then apply again")
   }
 
@@ -30,6 +30,27 @@ extension PlannedJob {
       if version.stable == true, !groups.isEmpty { return true }
       return allocations.contains { $0.jobVersion == version.version && groups.contains($0.taskGroup) }
     }
+  }
+}
+
+extension Invocation {
+  /// Refuses to create an empty volume in the place of one that has left backups, perhaps in an earlier cluster.
+  func requireNoBackups(of volume: DynamicHostVolume) throws {
+    guard let policy = volume.backup else { return }
+
+    // Beside other volumes of its name, this one is for a further replica.
+    let namesakes = try hostVolumes(matching: volume.name, namespace: volume.namespace)
+    guard !namesakes.contains(where: { $0.name == volume.name }) else { return }
+
+    let query = ["volume": volume.name, "from": policy.bucket]
+    let backups: [VolumeBackup] = try client.get("/v1/volumes/backups", query, namespace: volume.namespace)
+    guard let newest = backups.last else { return }
+
+    let from = policy.bucket.isEmpty ? "" : "-from \(policy.bucket) "
+    throw CommandFailure(
+      "host volume \"\(volume.name)\" does not exist, but has a backup of \(newest.time). Restore it with "
+        + "`serai volume restore \(from)\(commandTarget(volume.name, in: volume.namespace))`, "
+        + "or start empty with `serai volume create <this file>`. Then apply again")
   }
 }
 

@@ -262,6 +262,7 @@ extension DynamicHostVolume {
     part.requestedCapabilities = requestedCapabilities
     part.parameters = parameters
     part.migrate = migrate
+    part.backup = backup
 
     // Otherwise the plugin chooses these.
     if isRegistration {

@@ -147,6 +147,6 @@ extension Invocation {
       let size = copy.usedBytes.map { ", " + bytesText(Int(clamping: $0)) } ?? ""
       rows.append(("Other Copy", "\(copy.path) on node \(copy.nodeName) (\(copy.condition.rawValue)\(size))"))
     }
-    return Table.keyValues(rows + volume.moveDetails)
+    return Table.keyValues(rows + volume.moveDetails + volume.backupDetails)
   }
 }

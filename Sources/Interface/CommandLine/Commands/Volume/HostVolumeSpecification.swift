@@ -57,6 +57,7 @@ enum HostVolumeSpecification {
       string("type", "Type"), string("id", "ID"), string("name", "Name"), string("namespace", "Namespace"),
       string("plugin_id", "PluginID"), string("node_id", "NodeID"), string("node_pool", "NodePool"),
       string("host_path", "HostPath"), stringMap("parameters", "Parameters"), bool("migrate", "Migrate"),
+      one("backup", "Backup") { BlockSchema([duration("every", "Every"), int("keep", "Keep"), string("to", "To")]) },
       many("capability", "RequestedCapabilities") {
         BlockSchema([string("access_mode", "AccessMode"), string("attachment_mode", "AttachmentMode")])
       },

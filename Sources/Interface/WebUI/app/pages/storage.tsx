@@ -4,7 +4,7 @@ import { AllocationTable } from "../components/allocations";
 import { Badge, Content, Facts, loaded, notFound, Page, Section } from "../components/basics";
 import { table } from "../components/table";
 import { encoded, withQuery } from "../core/api";
-import { bytes, shortID } from "../core/format";
+import { bytes, epoch, relative, shortID } from "../core/format";
 import { Live, live } from "../core/live";
 import { nodes } from "../core/queries";
 import { denied, within } from "../core/rights";
@@ -34,6 +34,9 @@ interface HostVolume extends Volume {
   State: string;
   CapacityBytes: number;
   HostPath?: string;
+  Backup?: object;
+  Backups?: { Time: string; NodeID: string; ReplacedData: boolean }[];
+  TransferProblem?: string;
 }
 
 interface Plugin {
@@ -65,6 +68,12 @@ const nodeName = (id: string): string => nodes().data?.find((node) => node.ID ==
 const nodeLink = (id: string): Content => <a href={nodePage(id)}>{nodeName(id)}</a>;
 const pluginLink = (id: string): Content => <a href={encoded`/ui/storage/plugins/${id}`}>{id}</a>;
 
+/** Only a backup that would survive the loss of the volume's node counts. */
+function lastBackup(volume: HostVolume): string {
+  const last = (volume.Backups ?? []).filter((backup) => !backup.ReplacedData && backup.NodeID !== volume.NodeID).pop();
+  return last ? relative(epoch(last.Time)) : volume.Backup ? "none yet" : "";
+}
+
 function users(allocations: List<AllocationStub> | undefined): Content {
   return <Section title="Allocations"><AllocationTable allocations={allocations ?? []} context="node" /></Section>;
 }
@@ -90,7 +99,7 @@ function hostVolumePage(path: string[]): JSX.Element {
   return (
     <Page title={found.data?.Name ?? ID} trail={trail} status={found.data?.State}>
       {loaded(found, (volume) => [
-        <Facts facts={[["ID", <code>{ID}</code>], ["Namespace", Namespace], ["Plugin", volume.PluginID], ["Node", nodeLink(volume.NodeID)], ["Path", volume.HostPath], ["Capacity", volume.CapacityBytes > 0 && bytes(volume.CapacityBytes)]]} />,
+        <Facts facts={[["ID", <code>{ID}</code>], ["Namespace", Namespace], ["Plugin", volume.PluginID], ["Node", nodeLink(volume.NodeID)], ["Path", volume.HostPath], ["Capacity", volume.CapacityBytes > 0 && bytes(volume.CapacityBytes)], ["Last backup", lastBackup(volume)], ["Backup problem", volume.TransferProblem]]} />,
         users(volume.Allocations),
       ])}
     </Page>
@@ -137,6 +146,7 @@ export function storagePage([kind = "", ...path]: string[]): JSX.Element {
             ["Plugin", (volume) => volume.PluginID],
             ["Node", (volume) => nodeLink(volume.NodeID)],
             ["Capacity", (volume) => volume.CapacityBytes > 0 && bytes(volume.CapacityBytes), (volume) => volume.CapacityBytes],
+            ["Last backup", lastBackup],
           ],
         }))}
       </Section>

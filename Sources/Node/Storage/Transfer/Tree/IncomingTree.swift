@@ -50,6 +50,12 @@ struct IncomingTree {
     }
   }
 
+  /// Finishes the last file, and gives the file at this path of another tree a name here.
+  mutating func share(_ path: TreePath, with other: FileTree) throws {
+    try finishFile()
+    try writer.makeHardLink(try confined(path), to: path, in: other.root)
+  }
+
   mutating func write(_ bytes: [UInt8], at offset: Int64) throws {
     let content: FileContent = try currentFile(holding: Int64(bytes.count), at: offset)
     writtenBytes += Int64(bytes.count)

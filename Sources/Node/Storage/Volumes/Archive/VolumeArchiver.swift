@@ -30,7 +30,7 @@ package struct VolumeArchiver: Sendable {
   let trustedPrefix: String?
   let volumes: DynamicHostVolumes
   let users: VolumeUsers
-  let announce: TaskAnnouncer
+  var announce: TaskAnnouncer
   let prepareForFreeze: FreezePreparer
 
   /// - Parameter isLive: leaves the writers running.
@@ -38,11 +38,7 @@ package struct VolumeArchiver: Sendable {
     -> VolumeArchiveStatus
   {
     try await withTree(delayingStarts: false) { tree in
-      // An archive without the data would replace the last good backup.
-      guard !Files.exists("\(info.path)/\(TarImport.stagingName)") else {
-        throw ClientError(.conflict, "an import into it has failed, so it lacks its data: import again")
-      }
-
+      try requireData()
       var export = VolumeExport(tree, of: self, to: channel, report: report)
       return try await export.run(isLive: isLive)
     }
@@ -73,19 +69,25 @@ package struct VolumeArchiver: Sendable {
     try await upload.add(piece, at: offset)
   }
 
-  private func withTree(delayingStarts: Bool, _ body: @Sendable (FileTree) async throws -> VolumeArchiveStatus)
-    async throws(ClientError) -> VolumeArchiveStatus
+  /// A copy without the data would replace the last good backup.
+  func requireData() throws(ClientError) {
+    guard Files.exists("\(info.path)/\(TarImport.stagingName)") else { return }
+    throw ClientError(.conflict, "an import into it has failed, so it lacks its data: import again")
+  }
+
+  func withTree<Value: Sendable>(delayingStarts: Bool, _ body: @Sendable (FileTree) async throws -> Value)
+    async throws(ClientError) -> Value
   {
     try await volumes.lock(name, info, delayingStarts: delayingStarts)
     defer { volumes.locks.unlock(name) }
 
-    return try await transferring {
-      let trusted: String = trustedPrefix ?? info.path
-      let rest: String = info.path.pathSegments.dropFirst(trusted.pathSegments.count).joined(separator: "/")
-      let tree: FileTree = .init(
-        volume: try FileDescriptor.open(trusted, .directory).open(beneath: "./" + rest, .directory))
-      return try await body(tree)
-    }
+    return try await transferring { try await body(try openTree()) }
+  }
+
+  func openTree() throws -> FileTree {
+    let trusted: String = trustedPrefix ?? info.path
+    let rest: String = info.path.pathSegments.dropFirst(trusted.pathSegments.count).joined(separator: "/")
+    return FileTree(volume: try FileDescriptor.open(trusted, .directory).open(beneath: "./" + rest, .directory))
   }
 }
 

@@ -1,5 +1,7 @@
+internal import AWS
 internal import Async
 package import ClientConfig
+internal import Cloud
 internal import Codec
 internal import Linux
 internal import Locks
@@ -26,11 +28,18 @@ package actor DynamicHostVolumes {
   /// The volumes that a plugin is working on.
   var busy: Set<Identifier> = []
   /// Of the volumes that are moving here.
-  var copies: [Identifier: VolumeCopy] = [:]
+  var copies: [Identifier: BackgroundTransfer<HostVolumeDataRequest, TreeReceiver.Receipt?>] = [:]
   var receipts: [Identifier: TreeReceiver.Receipt] = [:]
   var lastCopyRequests: [Identifier: ContinuousClock.Instant] = [:]
   /// Of the volumes that are moving away.
   var senderMemories: [Identifier: SenderMemory] = [:]
+  /// The backups and restores that this node carries out, by their volumes.
+  var transfers: [Identifier: BackgroundTransfer<Identifier, Void>] = [:]
+  /// The volumes of which a backup is being deleted.
+  var tidying: Set<Identifier> = []
+  /// Of the volumes that are being backed up.
+  var backupMemories: [Identifier: SenderMemory] = [:]
+  nonisolated let aws: AWSClient = .init(CloudEnvironment().aws)
   private var pluginVersions: [String: String] = [:]
   private var pluginProblems: [String: String] = [:]
   private let available: Mutex<[String: HostVolumeInfo]> = Mutex([:])
@@ -95,6 +104,7 @@ package actor DynamicHostVolumes {
     let unusable = Set(problems.keys.map(\.description))
     node.hostVolumes = offered(beside: node.hostVolumes).filter { !unusable.contains($0.value.id) }
     for (name, version) in pluginVersions { node.attributes[HostVolumeRPC.attribute(ofPlugin: name)] = version }
+    node.attributes[BackupManifest.attribute] = "true"
     if settings.areCollectedWithNode { node.attributes[HostVolumeRPC.collectionAttribute] = "true" }
   }
 
@@ -180,6 +190,7 @@ package actor DynamicHostVolumes {
   }
 
   private func delete(_ wanted: DynamicHostVolume) async throws(ClientError) {
+    await transfers[wanted.id]?.stop()
     try locks.requireUnlocked(wanted.name)
 
     // The servers may not have heard where the plugin has put it.
@@ -226,6 +237,7 @@ package actor DynamicHostVolumes {
     lastCopyRequests[volume.id] = nil
     receipts[volume.id] = nil
     senderMemories[volume.id] = nil
+    backupMemories[volume.id] = nil
     stopOffering(volume)
   }
 

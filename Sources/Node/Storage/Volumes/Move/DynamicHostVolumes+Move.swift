@@ -13,7 +13,7 @@ package import Workload
 /// A node's part in the move of a volume. Each step is stored before it is answered.
 extension DynamicHostVolumes {
   /// After so long the leader is told that the copy is unfinished, and asks again unless the move was cancelled.
-  private static let answerTime: Duration = .seconds(2)
+  static let answerTime: Duration = .seconds(2)
   /// A copy that no server has asked for in this time may be left from a forgotten move, for which nothing is booked.
   private static let bookingTime: Duration = .seconds(300)
 
@@ -33,6 +33,9 @@ extension DynamicHostVolumes {
     else { throw ClientError(.invalid, "the plugin mkdir has not made the volume") }
     guard busy.insert(wanted.id).inserted else { throw ClientError(.conflict, "it is still working on the volume") }
     defer { busy.remove(wanted.id) }
+
+    // A backup to S3 would keep the passes from reading the volume.
+    if move.phase == .copying { await transfers[wanted.id]?.stop() }
 
     // An operator makes room for a move by deleting the directory of an unused copy on its target.
     let isTarget = move.target == servers.credentials.node
@@ -96,19 +99,17 @@ extension DynamicHostVolumes {
   private func copy(_ wanted: DynamicHostVolume, _ move: HostVolumeMove, isFinal: Bool, servers: ServerLink)
     async throws(ClientError) -> Bool
   {
-    var request: HostVolumeDataRequest = .init()
-    (request.nodeID, request.secretID) = servers.credentials
-    request.volume = wanted.id
-    request.move = move.id
-    request.isFinal = isFinal
+    let request = HostVolumeDataRequest(wanted.id, for: move.id, isFinal: isFinal, servers)
     lastCopyRequests[wanted.id] = .now
 
     if copies[wanted.id]?.request != request {
       await copies.removeValue(forKey: wanted.id)?.stop()
       let path: String = try await prepareCopy(of: wanted)
       let receipt: TreeReceiver.Receipt? = receipts.removeValue(forKey: wanted.id)
-      copies[wanted.id] = VolumeCopy(
-        request, into: path, isSized: wanted.geometry != nil, after: receipt, servers: servers, log: log)
+      let copy = VolumeCopy(request: request, path: path, isSized: wanted.geometry != nil)
+      copies[wanted.id] = BackgroundTransfer(request) { [log] in
+        try await copy.run(after: receipt, servers: servers, log: log)
+      }
     }
 
     guard let result = await copies[wanted.id]?.outcome(within: Self.answerTime) else { return false }

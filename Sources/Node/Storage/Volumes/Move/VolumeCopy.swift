@@ -1,4 +1,3 @@
-internal import Async
 internal import Codec
 internal import Linux
 internal import Locks
@@ -9,57 +8,15 @@ internal import Transfer
 internal import Transport
 internal import Workload
 
-/// The copying of one phase of a move, on its target. It outlasts the calls that ask for it, and a change of leader.
-final class VolumeCopy: Sendable {
-  /// The receipt of the last pass.
-  typealias Outcome = Result<TreeReceiver.Receipt?, ClientError>
-
+/// The passes of one phase of a move, a backup or a restore, on the node that receives them.
+struct VolumeCopy: Sendable {
   private static let mostPasses: Int = 8
   private static let fewBytes: Int64 = 16 << 20
 
   let request: HostVolumeDataRequest
-  private let isSized: Bool
-  private let result: Mutex<Outcome?> = .init(nil)
-  private let ended: Signal = .init()
-  private let task: Mutex<Task<Void, Never>?> = .init(nil)
-
-  /// - Parameters:
-  ///   - isSized: the copy lies on a disk of an enforced size, and so cannot fill the node's.
-  ///   - receipt: of the phase before.
-  init(
-    _ request: HostVolumeDataRequest, into path: String, isSized: Bool, after receipt: TreeReceiver.Receipt?,
-    servers: ServerLink,
-    log: Logger
-  ) {
-    self.request = request
-    self.isSized = isSized
-
-    let started: Task<Void, Never> = Task {
-      let outcome: Outcome
-      do throws(ClientError) {
-        outcome = .success(
-          try await transferring { try await self.run(into: path, after: receipt, servers: servers, log: log) })
-      } catch {
-        outcome = .failure(error)
-      }
-      self.result.withLock { $0 = outcome }
-      self.ended.notify()
-    }
-    task.withLock { $0 = started }
-  }
-
-  /// Nil while it is still copying.
-  func outcome(within limit: Duration) async -> Outcome? {
-    await ended.wait(for: limit) { result.withLock { $0 != nil } }
-    return result.withLock { $0 }
-  }
-
-  /// Returns when it writes no more.
-  func stop() async {
-    let running: Task<Void, Never>? = task.withLock { $0 }
-    running?.cancel()
-    await running?.value
-  }
+  let path: String
+  /// The copy lies on a disk of an enforced size, and so cannot fill the node's.
+  let isSized: Bool
 
   /// While the tasks run, the copy is repeated as long as that leaves clearly less for their downtime.
   static func isWorthRepeating(after copiedBytes: [Int64]) -> Bool {
@@ -70,7 +27,10 @@ final class VolumeCopy: Sendable {
     return last < before - before / 4
   }
 
-  private func run(into path: String, after first: TreeReceiver.Receipt?, servers: ServerLink, log: Logger)
+  /// Call it inside `transferring`.
+  /// - Parameter first: the receipt of the phase before.
+  /// - Returns: the receipt of the last pass.
+  func run(after first: TreeReceiver.Receipt?, servers: ServerLink, log: Logger)
     async throws -> TreeReceiver.Receipt?
   {
     let tree: FileTree = .init(volume: try .open(path, .directory))
@@ -84,7 +44,7 @@ final class VolumeCopy: Sendable {
         method: HostVolumeDataRequest.method, body: Binary.encode(request))
       defer { stream.cancel() }
 
-      let channel: any ByteChannel = isSized ? stream : SpaceGuard(stream: stream, path: path)
+      let channel: any ByteChannel = isSized ? stream : GuardedChannel(stream: stream, space: SpaceGuard(path: path))
       let totals: TreeReceiver.Totals = try await TreeReceiver.receive(tree, over: channel, after: receipt)
       receipt = totals.receipt
       copiedBytes.append(totals.copiedBytes)
@@ -102,33 +62,49 @@ final class VolumeCopy: Sendable {
   }
 }
 
-/// Ends a copy at the node's headroom. The volume, and the data of the tasks that are here, can grow after the move was planned.
-private final class SpaceGuard: ByteChannel, Sendable {
+extension HostVolumeDataRequest {
+  /// - Parameter id: of the move or the transfer.
+  init(_ volume: Identifier, for id: Identifier, isFinal: Bool, _ servers: ServerLink) {
+    self.init()
+    (nodeID, secretID) = servers.credentials
+    self.volume = volume
+    self.isFinal = isFinal
+    move = id
+  }
+}
+
+/// Ends a copy at the node's headroom. The volume, and the data of the tasks that are here, can grow after the copy was planned.
+final class SpaceGuard: Sendable {
   /// A small part of the headroom.
   private static let bytesBetweenChecks: Int = 2 << 20
 
-  private let stream: any ByteChannel
   private let path: String
   private let uncheckedBytes: Mutex<Int> = .init(0)
 
-  init(stream: any ByteChannel, path: String) {
-    self.stream = stream
-    self.path = path
-  }
+  init(path: String) { self.path = path }
 
-  func write(_ bytes: [UInt8]) async throws { try await stream.write(bytes) }
-
-  func read() async throws -> [UInt8]? {
-    guard let piece = try await stream.read() else { return nil }
-
+  func admit(_ count: Int) throws {
     // Even the smallest piece can take a block.
     let isDue = uncheckedBytes.withLock { bytes in
-      bytes += max(piece.count, Int(DiskGeometry.blockBytes))
+      bytes += max(count, Int(DiskGeometry.blockBytes))
       if bytes < Self.bytesBetweenChecks { return false }
       bytes = 0
       return true
     }
-    guard isDue, DiskSpace.unclaimed(at: path)?.bytes == 0 else { return piece }
+    guard isDue, DiskSpace.unclaimed(at: path)?.bytes == 0 else { return }
     throw ClientError(.invalid, "it has no disk space left for the copy")
+  }
+}
+
+private struct GuardedChannel: ByteChannel {
+  let stream: any ByteChannel
+  let space: SpaceGuard
+
+  func write(_ bytes: [UInt8]) async throws { try await stream.write(bytes) }
+
+  func read() async throws -> [UInt8]? {
+    let piece = try await stream.read()
+    if let piece { try space.admit(piece.count) }
+    return piece
   }
 }

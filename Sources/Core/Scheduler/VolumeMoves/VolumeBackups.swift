@@ -1,0 +1,91 @@
+package import Codec
+package import Model
+package import State
+
+/// When and where a volume is backed up, and which backups go.
+extension StateReader {
+  /// Whether a node can be asked about backups.
+  package func servesBackups(_ id: Identifier) -> Bool {
+    node(id).map { $0.value.status == .ready && $0.value.attributes[BackupManifest.attribute] == "true" } ?? false
+  }
+
+  /// Whether the volume's `backup` block asks for a backup now.
+  package func isBackupDue(_ volume: DynamicHostVolume, at now: Timestamp) -> Bool {
+    guard let policy = volume.backup, volume.transfer == nil, volume.move == nil,
+      shown(volume).state == DynamicHostVolume.ready
+    else { return false }
+
+    // A new volume waits, so that no empty backup hides those of a lost volume of its name.
+    guard let last = volume.backups.last(where: { !$0.isReplacedData }) else {
+      return volume.backupAge(at: now) >= policy.every
+    }
+    if now - last.time >= policy.every || last.bucket != policy.bucket { return true }
+
+    // The backup's node may have got the volume, or be lost or retired.
+    return last.nodeID == volume.nodeID
+      || last.bucket.isEmpty && !isOpenToBackups(last.nodeID) && backupNode(for: volume).map(isOpenToBackups) == true
+  }
+
+  /// The node that makes a volume's next backup; nil if none can.
+  package func backupNode(for volume: DynamicHostVolume) -> Identifier? {
+    guard servesBackups(volume.nodeID) else { return nil }
+    guard volume.backup?.bucket.isEmpty ?? true else { return volume.nodeID }
+
+    // The node of the last backup needs only the changes. Another needs room for its working copy and for a backup.
+    let last = volume.newestBackup
+    let neededMB = 2 * Int(max(last?.sizeBytes ?? 0, 0) >> 20)
+    let pool = node(volume.nodeID)?.value.nodePool
+    var best: (id: Identifier, rank: [Int])?
+
+    // Another pool may belong to other tenants.
+    for (id, record) in nodes where id != volume.nodeID && record.value.nodePool == pool && servesBackups(id) {
+      let freeMB = freeVolumeSpaceMB(on: record.value) ?? 0
+      let isHolder = id == last?.nodeID
+      let isWorking = isHolder && volume.transferProblem.isEmpty
+      let rank = [isOpenToBackups(id), isHolder || freeMB >= neededMB, isWorking].map { $0 ? 1 : 0 } + [freeMB]
+      if best?.rank.lexicographicallyPrecedes(rank) ?? true { best = (id, rank) }
+    }
+    return best?.id
+  }
+
+  private func isOpenToBackups(_ id: Identifier) -> Bool {
+    servesBackups(id) && node(id)?.value.schedulingEligibility == .eligible
+  }
+}
+
+extension DynamicHostVolume {
+  /// The backups beyond `keep`.
+  package var surplusBackups: [VolumeBackup] {
+    backup.map { policy in backups.filter { !$0.isReplacedData }.dropLast(policy.keep) } ?? []
+  }
+
+  /// Replaces what the record says of one node or bucket with what is there.
+  package mutating func noteBackups(_ found: [VolumeBackup], on node: Identifier, in bucket: String) {
+    backups.removeAll { $0.nodeID == node && $0.bucket == bucket }
+    backups = (backups + found.filter { $0.volumeID == id }).sorted { $0.time < $1.time }
+  }
+}
+
+extension HostVolumeChange {
+  /// Begins a restore. The volume takes no allocation until it ends, and those that have it are replaced.
+  package init(
+    restoring volume: DynamicHostVolume, by transfer: VolumeTransfer, _ state: StateReader,
+    random: inout some RandomNumberGenerator
+  ) {
+    assert(transfer.restoring != nil)
+    self.init(volume, entering: nil)
+    self.volume?.transfer = transfer
+    self.volume?.state = DynamicHostVolume.unavailable
+
+    // This includes allocations on a node that is cut off, which must not go on when it returns.
+    let users = state.allocations(using: volume).map(\.value).filter { !$0.isServerTerminal }
+    guard !users.isEmpty else { return }
+
+    transitions = AllocationTransitions()
+    transitions?.allocations = users.map(\.id)
+    transitions?.transition.migrate = true
+    for job in Set(users.map(\.jobKey)).sorted().compactMap(state.job) {
+      evaluations.append(Evaluation(of: job.spec.value, because: .allocStop, random: &random))
+    }
+  }
+}
