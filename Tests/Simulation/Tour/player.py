@@ -108,8 +108,11 @@ def judge_volume(cluster: Cluster, observer: Observer, witness: Witness, program
     """Raises if the dynamic volume has lost a write, or if the servers have lost the volume."""
     moves = observer.volume_moves
     volume = Volume(cluster, witness)
-    ending = "was found after a last move and a restore" if volume.move_and_restore(program) else "was unavailable at the end"
+    is_available = volume.move_and_restore(program)
+    ending = "was found after a last move and a restore" if is_available else "was unavailable at the end"
     print(f"  the volume changed its node {moves} times in the scenario, {ending}, and has all {volume.check_writes()} writes")
+    if is_available:
+        volume.back_up_and_restore()
 
 
 def main() -> int:

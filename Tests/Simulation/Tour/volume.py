@@ -1,4 +1,4 @@
-"""Ends a round with a move of the dynamic volume and a restore, and checks that the volume has lost no write."""
+"""Ends a round with a move of the dynamic volume, restores of the servers and of the volume, and checks that the volume has lost no write."""
 
 import itertools
 import json
@@ -12,7 +12,7 @@ from history import Record
 from machine import Machine
 from witness import Witness
 
-# A scenario may leave the volume unavailable for good: on a destroyed node, or withdrawn by a move that a restore has cut short.
+# A scenario may leave the volume unavailable for good: on a destroyed node, for example.
 AVAILABILITY_SECONDS: int = 30
 
 # The scenario's jobs may be unable to move, so the last move has a service of its own. Views need its revision.
@@ -87,6 +87,26 @@ class Volume:
         self._cluster.require("the restored servers have found the volume", lambda: self._settled_node() == target)
         self._require_writer(target, other_than=forgotten)
         return True
+
+    def back_up_and_restore(self) -> None:
+        """Restores a backup on the node that has it, as after the loss of the volume's node. Later writes are given up."""
+        tokens = self._witness.volume_tokens()
+        self._cluster.require("the volume has a backup", self._back_up)
+        holder = self._record()["Backups"][-1]["NodeID"]
+        earlier = self._witness.allocations("writer", self._cluster.nodes.index(self._machines[holder]))
+
+        self._request("PUT", f"volumes/restore?volume=movable&node_id={holder}")
+        self._cluster.require("the volume is restored", lambda: self._settled_node() == holder)
+        self._require_writer(holder, other_than=earlier)
+        if lost := tokens - self._journal(self._machines[holder]):
+            raise RuntimeError(f"the backup lacks the writes {sorted(lost)}: {self._record()}")
+
+    def _back_up(self) -> bool:
+        """Begins a backup unless there is one. Returns whether it is complete."""
+        record = self._record()
+        if not record.get("Backups") and not record.get("Transfer"):
+            self._api().put(f"{self._path}/backup")
+        return bool(record.get("Backups"))
 
     def check_writes(self) -> int:
         """Returns how many writes the tasks have reported."""

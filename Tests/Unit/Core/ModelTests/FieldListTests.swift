@@ -92,6 +92,7 @@ struct FieldListTests {
     DynamicHostVolume.self, HostVolumeAccess.self, HostVolumeCapability.self, HostVolumeClaim.self,
     HostVolumeMessage.self, HostVolumeOutcome.self, NodeRecordRunsRequest.self, NodeRecordRunsResponse.self,
     HostVolumeDataRequest.self, HostVolumeMove.self, VolumeArchiveStatus.self,
+    VolumeBackupPolicy.self, VolumeBackup.self, VolumeTransfer.self, BackupManifest.self, BackupManifests.self,
     DataCopy.self, DataCopyList.self, DataCopyRequest.self, HandOver.self, NodeData.self,
     TaskRun.self, DeploymentFailure.self, LogLines.self,
     WaitConfig.self,

@@ -57,6 +57,20 @@ import Testing
     #expect(try adopted(sender, answer(1, .complete, sentTo: 0)) == nil)
   }
 
+  @Test func aMoveThatWasCutShortInItsLastCopyFallsBackToItsSource() throws {
+    func inMove(_ number: UInt64, _ answer: DataCopy) -> DataCopy {
+      var copy = answer
+      copy.volume = volume
+      copy.volume?.move = HostVolumeMove()
+      copy.volume?.move?.id = Identifier(high: 1, low: number)
+      return copy
+    }
+
+    let source = inMove(1, answer(0, .withdrawn, sentTo: 1))
+    #expect(try adopted(source, inMove(1, answer(1, .partial))) == "n0")
+    #expect(try adopted(source, inMove(2, answer(1, .partial))) == nil, "the target may have had newer data")
+  }
+
   @Test mutating func aSecondOfferedCopyLeavesTheChoiceToAnOperator() throws {
     var rival = try #require(cluster.reader.node(nodes[2])?.value)
     rival.hostVolumes["data"] = HostVolumeInfo()

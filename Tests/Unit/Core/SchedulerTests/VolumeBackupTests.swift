@@ -1,0 +1,106 @@
+import Codec
+import Model
+import State
+import Testing
+
+@testable import Scheduler
+
+/// The volume is on node 0, and wants a backup each hour.
+@Suite struct VolumeBackupTests {
+  private let site: VolumeSite
+  private var volume: DynamicHostVolume
+  private let start: Timestamp
+
+  init() throws {
+    site = try VolumeSite()
+    for node in site.nodes { try site.change(node: node) { $0.attributes[BackupManifest.attribute] = "true" } }
+
+    let id = try site.create("data")
+    volume = try #require(site.reader.hostVolumes[id]).value
+    volume.backup = VolumeBackupPolicy()
+    volume.backup?.keep = 2
+    volume.canonicalize(updating: nil)
+    start = Timestamp(nanoseconds: volume.createTime)
+  }
+
+  private mutating func addBackup(on node: Int, minute: Int64, isReplacedData: Bool = false) {
+    var backup = VolumeBackup()
+    backup.id = Identifier(using: &site.cluster.random)
+    backup.nodeID = site.nodes[node]
+    backup.time = start + .minutes(minute)
+    backup.isReplacedData = isReplacedData
+    volume.backups.append(backup)
+  }
+
+  private func isDue(minute: Int64) -> Bool { site.reader.isBackupDue(volume, at: start + .minutes(minute)) }
+
+  @Test mutating func aBackupIsDueEachPeriodAndLateAfterTwo() {
+    #expect(!isDue(minute: 59) && isDue(minute: 60))
+
+    addBackup(on: 1, minute: 60)
+    addBackup(on: 0, minute: 100, isReplacedData: true)
+    #expect(!isDue(minute: 119) && isDue(minute: 120))
+    #expect(!volume.isBackupLate(at: start + .minutes(180)) && volume.isBackupLate(at: start + .minutes(181)))
+  }
+
+  @Test mutating func aBackupLeavesTheVolumesNodeAndARetiredOneAtOnce() throws {
+    addBackup(on: 0, minute: 0)
+    #expect(volume.newestBackup == nil && isDue(minute: 1))
+    #expect(site.nodes.dropFirst().contains(try #require(site.reader.backupNode(for: volume))))
+
+    addBackup(on: 2, minute: 1)
+    #expect(!isDue(minute: 2) && site.reader.backupNode(for: volume) == site.nodes[2])
+
+    try site.change(node: site.nodes[2]) { $0.attributes[BackupManifest.attribute] = nil }
+    #expect(isDue(minute: 2) && site.reader.backupNode(for: volume) == site.nodes[1])
+
+    try site.change(node: site.nodes[1]) { $0.nodePool = "other" }
+    #expect(site.reader.backupNode(for: volume) == nil)
+  }
+
+  @Test mutating func onlyTheOldestBackupsGoAndReplacedDataStays() {
+    addBackup(on: 0, minute: 0, isReplacedData: true)
+    for minute: Int64 in 1...3 { addBackup(on: 1, minute: minute) }
+    #expect(volume.surplusBackups == [volume.backups[1]])
+
+    volume.backup = nil
+    #expect(volume.surplusBackups.isEmpty)
+  }
+
+  @Test(arguments: [1, 2]) mutating func aMoveAvoidsTheBackupsNodeAndARestorePrefersIt(holder: Int) throws {
+    try site.run("db", with: ["data"])
+    addBackup(on: holder, minute: 0)
+    try site.cluster.apply(.hostVolumeChange(HostVolumeChange(volume, entering: nil)))
+
+    let node = try site.dryRun.node(restoring: volume.backups[0], of: volume, asked: nil, region: "global")
+    #expect(node == site.nodes[holder])
+    #expect(try site.begin(volume.id).target == site.nodes[3 - holder])
+  }
+
+  @Test mutating func aRestoreStopsTheJobAndHoldsIt() throws {
+    try site.run("db", with: ["data"])
+    addBackup(on: 1, minute: 0)
+    var transfer = VolumeTransfer()
+    transfer.restoring = volume.backups[0]
+
+    let state = site.reader
+    let entry = LogEntry.hostVolumeChange(
+      HostVolumeChange(restoring: volume, by: transfer, state, random: &site.cluster.random))
+    #expect(entry.format == 7)
+
+    try site.cluster.apply(entry)
+    try site.cluster.evaluate("db", .allocStop)
+    try site.endStopped("db")
+    #expect(site.live("db").isEmpty)
+  }
+
+  @Test(arguments: ["s3://", "s3://b/../x", "s3://b?x=1", "https://b", "nodes"])
+  mutating func aTargetIsANodeOrAPlainAddress(text: String) {
+    volume.hostPath = ""
+    volume.backup?.to = "s3://my.bucket/a/b/"
+    #expect(volume.problems(updating: nil).isEmpty)
+
+    volume.backup?.to = text
+    #expect(volume.problems(updating: nil).count == 1)
+  }
+}
