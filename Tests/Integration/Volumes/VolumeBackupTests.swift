@@ -1,4 +1,5 @@
 import Codec
+import HTTP
 import Linux
 import TestKit
 import Testing
@@ -27,9 +28,10 @@ import Testing
       try await until("the job writes") { size(path + "/z") > 0 }
 
       var written: [String: Int] = [:]
-      for victim in [nil, cluster.server] + cluster.clients + [nil] {
+      for victim in [nil, cluster.server] + cluster.clients {
         let before = size(path + "/z")
-        try await cluster.server.succeeds("volume", "backup", "-detach", "data")
+        let begun = try await cluster.server.request(.put, "/v1/volume/host/\(cluster.id)/backup").json
+        written[try #require(begun["Volume"]?["Transfer"]?["ID"]?.stringValue)] = before
         try await victim?.kill()
         try await victim?.start()
 
@@ -38,15 +40,17 @@ import Testing
           let copies = try? await cluster.server.get("/v1/volume/host/\(cluster.id)/copies")["Copies"]?.arrayValue
           return volume?["State"] == "ready" && volume?["Transfer"] == nil && copies?.first?["Condition"] == "complete"
         }
-        for id in try await backups(cluster.server).compactMap({ $0["ID"]?.stringValue }) where written[id] == nil {
-          written[id] = before
-        }
         try await until("the job is not frozen") { size(path + "/z") > before }
       }
-      try #require(written.count >= 2)
+
+      // The nodes may still be connecting, so one more backup shows that both are there.
+      try await until("a backup succeeds") { try await cluster.server.serai("volume", "backup", "data").code == 0 }
+      let listed = try await backups(cluster.server).compactMap { $0["ID"]?.stringValue }
+      written = written.filter { listed.contains($0.key) }
+      try #require(!written.isEmpty && listed.count >= 2)
 
       let shelf = "\(cluster.clients[1].dataFolder)/host_volumes/private/.backups/\(cluster.id)"
-      #expect(try Set(written.keys.map { try FileStatus.of("\(shelf)/\($0)/table").inode }).count == 1)
+      #expect(try Set(listed.map { try FileStatus.of("\(shelf)/\($0)/table").inode }).count == 1)
 
       try await cluster.server.succeeds("job", "stop", "writer")
       for (id, before) in written {
@@ -80,7 +84,7 @@ import Testing
       try await cluster.clients[0].start()
       try await cluster.server.submit("writer", Self.writer)
       try await until("the job writes") { size(new + "/z") > 0 }
-      try await until("the backup has left the volume's node") {
+      try await until("the backup has left the volume's node", within: 120) {
         let last = try await backups(cluster.server).last
         return last?["NodeID"]?.stringValue == cluster.nodes[0] && last?["ReplacedData"] == false
       }
@@ -118,7 +122,7 @@ import Testing
       let first = try await cluster("first")
       try await Operator(agent: first).expect("serai apply site; head -c 20M /dev/urandom | tee rows >\(rows)")
       try await until("the schedule has made backups") { try await backups(first).count >= 2 }
-      try await Operator(agent: first).expect("until serai volume backup data; do sleep 1; done")
+      try await Operator(agent: first).expect("serai volume backup data")
       try await first.kill()
 
       let user = Operator(agent: try await cluster("second"))

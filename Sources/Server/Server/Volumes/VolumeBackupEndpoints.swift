@@ -37,13 +37,13 @@ public struct VolumeBackupEndpoints: Subsystem {
   private static let shelfTimeout: Duration = .seconds(3)
   static let storeTimeout: Duration = .seconds(90)
 
-  /// Records a backup, which the leader then carries out.
+  /// Records a backup, which the leader then carries out, unless one is being made.
   public func backUp(_ id: Identifier, namespace: String) async throws(ServerError) -> DynamicHostVolume {
     let transferID = Identifier.random()
     let applied = try await core.propose { [now] state throws(ServerError) in
       var volume = try HostVolumeEndpoints.hostVolume(id, namespace, in: state)
       try HostVolumeEndpoints.requireSettled(volume)
-      guard volume.transfer == nil else { throw ServerError(.conflict, "a backup is being made: try again afterwards") }
+      guard volume.transfer == nil else { return .noOperation }
       guard volume.isMovable else { throw ServerError(.invalid, "the plugin mkdir has not made the volume") }
       guard state.shown(volume).state == DynamicHostVolume.ready else {
         throw ServerError(.conflict, "volume \"\(volume.name)\" is not ready")
@@ -95,13 +95,15 @@ public struct VolumeBackupEndpoints: Subsystem {
     -> DynamicHostVolume
   {
     let seen = try recorded(query)
+    async let canStay = answers(nodeOf: seen)
     let found = try await find(query, through: node)
     let chosen = if let id { id } else { try Self.newest(among: found, of: seen) }
     let manifest = try Self.backup(chosen, among: found).manifest
 
     let wanted = if let seen { seen } else { try volume(of: manifest, query) }
     guard wanted.isMovable else { throw ServerError(.invalid, "the plugin mkdir has not made the volume") }
-    let target = try await target(restoring: manifest.backup, of: wanted, isRecorded: seen != nil, asked: node)
+    let stays = await canStay && [nil, wanted.nodeID].contains(node)
+    let target = if stays { wanted.nodeID } else { try await otherNode(for: wanted, manifest.backup, asked: node) }
 
     let transferID = Identifier.random()
     let applied = try await core.propose { [now, region = configuration.region] state throws(ServerError) in
@@ -132,17 +134,16 @@ public struct VolumeBackupEndpoints: Subsystem {
     return try HostVolumeEndpoints.hostVolume(wanted.id, query.namespace, in: applied.reader)
   }
 
-  /// The volume stays on its node if that answers.
-  private func target(
-    restoring backup: VolumeBackup, of volume: DynamicHostVolume, isRecorded: Bool, asked: Identifier?
-  ) async throws(ServerError) -> Identifier {
-    if isRecorded, asked ?? volume.nodeID == volume.nodeID, reader.servesBackups(volume.nodeID),
-      (try? await manifests(of: volume, in: "", on: volume.nodeID)) != nil
-    {
-      return volume.nodeID
-    }
+  /// A node that has just been lost still counts as ready.
+  private func answers(nodeOf volume: DynamicHostVolume?) async -> Bool {
+    guard let volume, reader.servesBackups(volume.nodeID) else { return false }
+    return (try? await manifests(of: volume, in: "", on: volume.nodeID)) != nil
+  }
 
-    return try await dryRuns.run { [region = configuration.region] dryRun, _ throws(ServerError) in
+  private func otherNode(for volume: DynamicHostVolume, _ backup: VolumeBackup, asked: Identifier?)
+    async throws(ServerError) -> Identifier
+  {
+    try await dryRuns.run { [region = configuration.region] dryRun, _ throws(ServerError) in
       do throws(HostVolumePlacement.Failure) {
         return try dryRun.node(restoring: backup, of: volume, asked: asked, region: region)
       } catch {

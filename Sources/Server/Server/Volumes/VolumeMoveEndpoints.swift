@@ -131,7 +131,13 @@ public struct VolumeMoveEndpoints: Subsystem {
     onward.secretID = .none
     onward.transferring = nil
 
-    let volume = reader.hostVolumes[request.volume]?.value
+    // The leader calls the target at once, and this server may apply the entry a moment later.
+    let state = await reader(watching: [.table(.hostVolumes)], deadline: now + .seconds(2)) { state in
+      let volume = state.hostVolumes[request.volume]?.value
+      return [volume?.move?.id, volume?.transfer?.id].contains(request.move)
+    }
+
+    let volume = state.hostVolumes[request.volume]?.value
     let node: Identifier
     if let move = volume?.move, move.id == request.move, move.target == request.nodeID, move.phase.isReversible {
       node = move.source

@@ -14,7 +14,7 @@ let volumeBackup: Command = .init(
 ) { invocation in
   let found = try invocation.hostVolume(prefix: try invocation.onlyArgument())
 
-  // A backup in progress may lack what was written before this command.
+  // A backup in progress may lack what was written before this command. One that the schedule begins afterwards will do.
   _ = try invocation.waitForTransfer(of: found)
   let answer: HostVolumeMessage = try invocation.client.put(
     "/v1/volume/host/\(found.id)/backup", body: JSONObject(), namespace: found.namespace)
