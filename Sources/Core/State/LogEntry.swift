@@ -75,6 +75,7 @@ public enum LogEntry: Sendable, Equatable {
     case .trustChange, .clusterNaming: 7
     case .nodeDeregistration(let value) where value.revokedUntil != nil: 7
     case .jobRegistration(let value) where value.job.needsFormat7: 7
+    case .hostVolumeChange(let value) where value.volume?.usesBackups == true: 7
     default: releasedFormat
     }
   }
