@@ -11,16 +11,16 @@ public enum ConstraintCheck {
     return check.problems.all
   }
 
-  /// What is probably not meant.
-  public static func warnings(about job: Job) -> [String] {
+  /// The names that no node has. A rule with one would select every node or none, so new versions are refused for them.
+  public static func unknownNames(in job: Job) -> [String] {
     var check = Check()
     check.walk(job)
-    return check.warnings.all
+    return check.unknownNames.all
   }
 
   private struct Check {
     var problems = ProblemList()
-    var warnings = ProblemList()
+    var unknownNames = ProblemList()
 
     mutating func walk(_ job: Job) {
       look(job.constraints, job.affinities, "")
@@ -73,7 +73,7 @@ public enum ConstraintCheck {
 
     private mutating func name(_ text: String, _ path: String) {
       guard case .unknown = Operand(text) else { return }
-      warnings.append(
+      unknownNames.append(
         "\(path): nodes have nothing called \(text); there are ${attr.…}, ${meta.…}, ${node.unique.id}, "
           + "${node.unique.name}, ${node.region}, ${node.datacenter}, ${node.class} and ${node.pool}")
     }

@@ -26,7 +26,7 @@ package final class SecretsDirectoryHook: EarlyTaskHook {
       if isNew { onEmptied(task) }
     } catch {
       mount = nil
-      guard task.spec.vault == nil, task.spec.secrets.isEmpty else {
+      guard !context.writesSecrets(of: task) else {
         throw HookFailure("make a place in memory for the task's secrets: \(error)", isTemporary: true)
       }
       context.log.warn(

@@ -8,7 +8,8 @@ internal import State
 extension JobAdmission {
   /// What would make a new version of a canonical job lose data or run with a wrong setting.
   func newVersionProblems(of job: Job, in state: StateReader) -> [String] {
-    let problems = job.ephemeralMountProblems + job.canaryWriterProblems(in: state) + job.undefinedVariableProblems
+    let problems =
+      job.ephemeralMountProblems + job.canaryWriterProblems(in: state) + StandaloneChecks.newVersionProblems(of: job)
     return problems.isEmpty || repeatsStoredVersion(job, in: state) { _ in true } ? [] : problems
   }
 

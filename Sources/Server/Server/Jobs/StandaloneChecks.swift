@@ -15,7 +15,12 @@ public enum StandaloneChecks {
     job.addMeshTasks()
     job.fillRegistrationDefaults()
     let found = findings(of: job, given: given, driverFindings: driverFindings)
-    return (found.problems + job.undefinedVariableProblems, found.warnings)
+    return (found.problems + newVersionProblems(of: job), found.warnings)
+  }
+
+  /// What refuses a canonical job unless it repeats a stored version.
+  static func newVersionProblems(of job: Job) -> [String] {
+    job.newVersionMistakes + ConstraintCheck.unknownNames(in: job)
   }
 
   /// - Parameters:
@@ -32,7 +37,7 @@ public enum StandaloneChecks {
     if given.payload != nil { errors.append("job: it has a payload: dispatch it with that payload instead") }
     errors += UnsupportedFeatures.sentences(for: job)
 
-    let warnings: [String] = ofModel.warnings.map(\.description) + ConstraintCheck.warnings(about: job)
+    let warnings: [String] = ofModel.warnings.map(\.description)
     return (errors + ofDrivers.problems, warnings + job.templateWarnings + ofDrivers.warnings)
   }
 }

@@ -245,10 +245,6 @@ struct ValidateTests {
       { $0.taskGroups[0].tasks[0].dispatchPayload = DispatchPayloadConfig() }
     ),
     (
-      "group \"cache\" > task \"redis\" > restart: attempts is -1",
-      { $0.taskGroups[0].tasks[0].restartPolicy = restart { $0.attempts = -1 } }
-    ),
-    (
       "group \"cache\" > task \"redis\" > restart: 1000 attempts with a delay of",
       { $0.taskGroups[0].tasks[0].restartPolicy = restart { $0.attempts = 1000 } }
     ),

@@ -29,12 +29,13 @@ import Testing
     #expect(outcome.status == 0 && waits == ["    Waiting: promote it"], "\(outcome)")
   }
 
-  @Test func aPromotionPointsOutAnUnknownGroup() async throws {
+  @Test func aPromotionRefusesAnUnknownGroup() async throws {
     var answers = answers(["running"])
     answers["PUT /v1/deployment/promote/\(Canned.deployment)"] = ["{}"]
 
     let outcome = try await FakeAgent.run(["deployment", "promote", "-group", "g", "-group", "h", "f7b6bd26"], answers)
       .outcome
-    #expect(outcome.status == 0 && outcome.errors == "Warning: the deployment has no group \"h\"\n")
+    #expect(outcome.status == 1 && outcome.errors.contains("has no group \"h\", so nothing was promoted"))
+    #expect(try await FakeAgent.run(["deployment", "promote", "-group", "g", "f7b6bd26"], answers).outcome.status == 0)
   }
 }

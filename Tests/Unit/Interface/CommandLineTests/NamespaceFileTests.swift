@@ -9,6 +9,12 @@ import Testing
     try NamespaceSpecification.parse(Array(text.utf8), name: "shop", format: nil)
   }
 
+  @Test func aMisspeltRestrictionIsRefused() throws {
+    let error = #expect(throws: CommandFailure.self) { try parse(#"{"Name": "shop", "Isolaton": "strict"}"#) }
+    #expect(error?.description.contains("has no field Isolaton") == true)
+    #expect(try parse(#"{"Name": "shop", "Isolation": "strict", "Unknown": null}"#).written.isolation == "strict")
+  }
+
   private func restricted() throws -> Namespace {
     try parse(
       """

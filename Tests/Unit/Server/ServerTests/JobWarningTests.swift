@@ -47,21 +47,8 @@ import Testing
     try await cluster.remove()
   }
 
-  private func standaloneWarnings(group: String = "", task: String = "") throws -> [String] {
-    StandaloneChecks.validate(try Jobfile(group: group, task: task).parsed()) { _ in ([], []) }.warnings
-  }
-
-  @Test(arguments: [
-    ("kill_timeout", "", "kill_timeout = #"), ("shutdown_delay", "shutdown_delay = #", ""),
-    ("restart.delay", "restart { delay = # }", ""), ("update.min_healthy_time", "update { min_healthy_time = # }", ""),
-    ("template.splay", "", "template {\ndata = \"a\"\ndestination = \"local/a\"\nsplay = #\n}"),
-  ])
-  func aDurationWithoutAUnitIsNamed(_ attribute: String, _ group: String, _ task: String) throws {
-    func found(_ value: String) throws -> [String] {
-      try standaloneWarnings(group: group.replacing("#", with: value), task: task.replacing("#", with: value))
-    }
-    #expect(try found("30").map { $0.contains(": \(attribute) is 30 nanoseconds") } == [true])
-    for value in ["\"30s\"", "30000000000", "0"] { #expect(try found(value) == []) }
+  private func standaloneWarnings(task: String) throws -> [String] {
+    StandaloneChecks.validate(try Jobfile(task: task).parsed()) { _ in ([], []) }.warnings
   }
 
   @Test func aTemplateThatCannotBeParsedIsNamed() throws {
@@ -131,10 +118,9 @@ import Testing
     }
     let cluster = try await TestServer()
     for (file, says) in [
-      (Jobfile(task: "logs { enabled = false }"), "logs: enabled has no effect; write disabled = true"),
+      (Jobfile(task: "logs { enabled = true }"), "logs: enabled has no effect; remove it"),
       (Jobfile(resources: "disk = 500"), "resources: disk has no effect"),
       (Jobfile(task: "template {\ndata = \"x\"\ndestination = \"x\"\nvault_grace = \"5s\"\n}"), "vault_grace has no"),
-      (Jobfile(group: "prevent_reschedule_on_lost = true\ndisconnect {}"), "prevent_reschedule_on_lost has no effect"),
       (service(check: "advertise = \"x\""), "check \"c\": advertise has no effect"),
       (service("id = \"x\""), "service \"s\": id has no effect"),
       (service(check: "id = \"x\""), "check \"c\": id has no effect"),

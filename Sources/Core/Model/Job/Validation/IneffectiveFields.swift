@@ -32,9 +32,6 @@ extension JobValidator {
     if group.stopAfterClientDisconnect != nil || group.maxClientDisconnect != nil {
       fail("stop_after_client_disconnect and max_client_disconnect are superseded; use a disconnect block")
     }
-    if group.preventRescheduleOnLost == true, group.disconnect?.replace == true {
-      fail("prevent_reschedule_on_lost has no effect beside a disconnect block; set replace = false there")
-    }
     warn(of: group.services)
     for task in group.tasks { within("task", task.name) { $0.warn(of: task) } }
   }
@@ -47,9 +44,7 @@ extension JobValidator {
     if (task.resources?.diskMB ?? 0) != 0 {
       within("resources") { $0.fail("disk has no effect; set size in the group's ephemeral_disk block") }
     }
-    if let enabled = task.logConfig?.enabled {
-      within("logs") { $0.fail("enabled has no effect; " + (enabled ? "remove it" : "write disabled = true")) }
-    }
+    if task.logConfig?.enabled == true { within("logs") { $0.fail("enabled has no effect; remove it") } }
     if task.templates.contains(where: { $0.vaultGrace ?? .zero != .zero }) {
       within("template") { $0.fail("vault_grace has no effect; remove it") }
     }

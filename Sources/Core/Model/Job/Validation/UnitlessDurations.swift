@@ -2,11 +2,11 @@ import Codec
 
 /// Finds durations that were written without a unit. As in Nomad, `kill_timeout = 30` means 30 nanoseconds.
 ///
-/// The value is judged and not its spelling, so that jobs in JSON and from Nomad's own command get the warning too.
+/// The value is judged and not its spelling, so that jobs in JSON and from Nomad's own command are refused too.
 extension JobValidator {
   private static let shortestIntendedDuration: Nanoseconds = .milliseconds(1)
 
-  mutating func warnOfUnitlessDurations() {
+  mutating func rejectUnitlessDurations() {
     expectUnit("dependency.timeout", job.dependency?.timeout)
     for group in job.taskGroups { within("group", group.name) { $0.expectUnits(in: group) } }
   }

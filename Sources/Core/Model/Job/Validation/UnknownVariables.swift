@@ -83,22 +83,6 @@ extension JobTask {
   }
 }
 
-extension Job {
-  /// Refuses each `${NOMAD_…}` in `env` that can never have a value. The task would take the reference itself for its setting.
-  public var undefinedVariableProblems: [String] {
-    let ofJob = RuntimeVariables(job: self)
-    return taskGroups.flatMap { group in
-      let ofGroup = ofJob.adding(group)
-      return group.tasks.flatMap { task in
-        ofGroup.adding(task).undefined(inEnvironmentOf: task).map { key, name in
-          "group \"\(group.name)\" > task \"\(task.name)\" > env: \(key) uses ${\(name)}, which never has a value here; "
-            + "check the name, the port label or meta key"
-        }
-      }
-    }
-  }
-}
-
 extension RuntimeVariables {
   /// Where an agent's environment may say how to reach the API. A `raw_exec` task inherits that environment.
   private static let ofAgent: Set<String> = [
@@ -120,8 +104,8 @@ extension RuntimeVariables {
     return variables
   }
 
-  /// The references in a task's `env` that nothing can define, each with the key that has it.
-  fileprivate func undefined(inEnvironmentOf task: JobTask) -> [(key: String, name: String)] {
+  /// The references in `texts` that nothing in `task` can define.
+  fileprivate func undefined(in texts: [String], of task: JobTask) -> [String] {
     // The names that such a template defines are known only on the node.
     let hasOpenTemplate = task.templates.contains {
       $0.envvars == true && ($0.sourcePath?.isEmpty == false || $0.embeddedTmpl?.contains("range") == true)
@@ -133,23 +117,58 @@ extension RuntimeVariables {
         || (task.config["port_map"] != nil && name.hasPrefix("NOMAD_PORT_"))
         || (task.driver == "raw_exec" && Self.ofAgent.contains(name))
     }
-    return task.env.sorted { $0.key < $1.key }.flatMap { key, value in
-      unknown(in: [value]).filter { !mayBeDefined($0) }.map { (key: key, name: $0) }
-    }
+    return unknown(in: texts).filter { !mayBeDefined($0) }
   }
 }
 
 extension JobValidator {
-  /// Warns of each `${NOMAD_…}` that nothing defines: it would reach the task as it is written.
+  /// Refuses each `${NOMAD_…}` that can never have a value. The task would take the reference itself for its setting.
+  mutating func rejectUndefinedVariables() {
+    let ofJob = RuntimeVariables(job: job)
+    for group in job.taskGroups {
+      let ofGroup = ofJob.adding(group)
+      within("group", group.name) { validator in
+        // A group's service may name a task, and so use that task's meta.
+        var ofServices = ofGroup
+        for task in group.tasks { ofServices.add(meta: task.meta.keys) }
+        validator.reject(ofServices.unknown(in: group.services.flatMap(Self.texts(of:))), usedBy: "a service")
+
+        for task in group.tasks {
+          validator.within("task", task.name) { $0.rejectUndefined(ofGroup.adding(task), in: task) }
+        }
+      }
+    }
+  }
+
+  private mutating func rejectUndefined(_ variables: RuntimeVariables, in task: JobTask) {
+    for (key, value) in task.env.sorted(by: { $0.key < $1.key }) {
+      within("env") { $0.reject(variables.undefined(in: [value], of: task), usedBy: key) }
+    }
+    let words: [String] = Self.configTexts(of: task).filter { !Self.mayBeScript($0) }
+    reject(variables.undefined(in: words, of: task), usedBy: "config")
+    reject(variables.undefined(in: Self.texts(of: task), of: task), usedBy: "the task")
+  }
+
+  private mutating func reject(_ names: [String], usedBy user: String) {
+    for name in names {
+      fail("\(user) uses ${\(name)}, which never has a value here; check the name, the port label or meta key")
+    }
+  }
+
+  /// A shell may give a value to a variable in its script.
+  private static func mayBeScript(_ text: String) -> Bool { text.contains(where: \.isWhitespace) }
+
+  /// Warns of each unknown `${NOMAD_…}` that may yet get a value: in a script, or in `meta` that several tasks share.
   mutating func warnOfUnknownVariables() {
     let ofJob = RuntimeVariables(job: job)
     warn(of: ofJob.unknown(in: Array(job.meta.values)).filter { !Self.mayBeAPort($0) })
     for group in job.taskGroups {
       let ofGroup = ofJob.adding(group)
       within("group", group.name) { validator in
-        validator.warn(of: ofGroup.unknown(in: Array(group.meta.values) + group.services.flatMap(Self.texts(of:))))
+        validator.warn(of: ofGroup.unknown(in: Array(group.meta.values)))
         for task in group.tasks {
-          let unknown = ofGroup.adding(task).unknown(in: Self.texts(of: task)).filter { !Self.defines(task, $0) }
+          let scripts: [String] = Self.configTexts(of: task).filter(Self.mayBeScript)
+          let unknown = ofGroup.adding(task).undefined(in: scripts, of: task)
           validator.within("task", task.name) { $0.warn(of: unknown) }
         }
       }
@@ -172,10 +191,9 @@ extension JobValidator {
       || task.templates.contains { $0.envvars == true && ($0.embeddedTmpl ?? "").contains(name) }
   }
 
-  /// Every text of a task in which `${…}` is replaced.
+  /// The texts of a task in which `${…}` is replaced, apart from `env` and `config`.
   private static func texts(of task: JobTask) -> [String] {
     var all: [String] = [task.user]
-    all += task.env.values
     all += task.meta.values
     all += task.services.flatMap(texts(of:))
     all += task.volumeMounts.compactMap(\.destination)
@@ -185,6 +203,11 @@ extension JobValidator {
       all += artifact.getterOptions.values
       all += artifact.getterHeaders.values
     }
+    return all
+  }
+
+  private static func configTexts(of task: JobTask) -> [String] {
+    var all: [String] = []
     var pending: [JSONValue] = [.object(task.config)]
     while let value = pending.popLast() {
       switch value {

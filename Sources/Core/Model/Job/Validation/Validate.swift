@@ -40,7 +40,6 @@ extension Job {
     validator.errors = validator.tolerated
     validator.warnOfIneffectiveFields()
     validator.warnOfUnknownVariables()
-    validator.warnOfUnitlessDurations()
     return (errors, validator.errors)
   }
 }

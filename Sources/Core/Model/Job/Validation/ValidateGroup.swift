@@ -54,9 +54,7 @@ extension JobValidator {
   /// - Parameter isOfTask: Nomad checks only a group's block, so numbers that do not fit together are warnings in a task's.
   mutating func validateRestart(_ policy: RestartPolicy, isOfTask: Bool) {
     oneOf("mode", policy.mode, ["delay", "fail"], required: true)
-    let attempts = policy.attempts ?? 0
     let delay = policy.delay ?? .zero
-    if attempts < 0 { warn("attempts is \(attempts), which counts as 0; there is no value for unlimited attempts") }
     if delay < .zero { warn("delay is \(delay), which counts as 0s") }
     if isOfTask { tolerate { $0.requireFit(policy) } } else { requireFit(policy) }
   }
@@ -83,7 +81,6 @@ extension JobValidator {
     }
     let unlimited = policy.unlimited ?? false
     let attempts = policy.attempts ?? 0
-    if attempts < 0 { warn("attempts is \(attempts), which counts as 0; for no limit set unlimited = true") }
     if !unlimited && attempts <= 0 { return }
     let function = policy.delayFunction ?? ""
     oneOf("delay_function", function, ["constant", "exponential", "fibonacci"], required: true)

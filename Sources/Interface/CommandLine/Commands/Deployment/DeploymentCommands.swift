@@ -130,8 +130,9 @@ private func promote(_ deployment: Deployment, _ invocation: Invocation) throws 
   request.deploymentID = deployment.id
   request.groups = invocation.parsed.all("group")
   request.all = request.groups.isEmpty
-  for name in request.groups where deployment.taskGroups[name] == nil {
-    invocation.terminal.printError("Warning: the deployment has no group \"\(name)\"")
+  if let name = request.groups.first(where: { deployment.taskGroups[$0] == nil }) {
+    let known: String = deployment.taskGroups.keys.sorted().joined(separator: ", ")
+    throw CommandFailure("The deployment has no group \"\(name)\", so nothing was promoted. Its groups are: \(known)")
   }
 
   let response: DeploymentUpdateResponse = try invocation.client.put(

@@ -61,9 +61,6 @@ let namespaceApply = Command(
     let file = try NamespaceSpecification.parse(
       bytes, name: argument == "-" ? "standard input" : argument,
       format: invocation.has("json") ? "json" : nil)
-    for key in SpecificationFile.unknownKeys(of: Namespace.self, in: bytes) {
-      invocation.terminal.printError("Warning: \(key) is ignored: a namespace in JSON has no such field")
-    }
 
     let applied = file.applied(to: try invocation.client.optional("/v1/namespace/\(file.written.name.pathEncoded)"))
     namespace = applied.namespace

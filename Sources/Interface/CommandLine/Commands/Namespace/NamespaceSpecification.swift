@@ -24,6 +24,11 @@ struct NamespaceSpecification {
       throw CommandFailure("\(name): \(refusal)")
     }
 
+    // A misspelt restriction would leave the namespace open.
+    if let key = SpecificationFile.unknownKeys(of: Namespace.self, in: bytes).first {
+      throw CommandFailure("\(name): a namespace has no field \(key); correct or remove it")
+    }
+
     let fields = try SpecificationFile.decode(
       JSONObject.self, bytes, name: name, what: "a namespace specification", format: format, schema: schema)
     return NamespaceSpecification(written: namespace, givenFields: Set(fields.members.map { $0.key.lowercased() }))

@@ -135,9 +135,6 @@ struct ContainerMount: Equatable, Sendable {
       isNamed && !parts[0].isAbsolutePath
       ? .volume(parts[0], isFilled: !options.contains("nocopy")) : .path(parts[0], isCreated: true)
     var mount = ContainerMount(source, at: parts[1])
-    if parts.count > 3 {
-      mount.note = "volumes: what follows the third colon of \"\(text)\" is ignored: separate options with commas"
-    }
     if isPodman { (mount.isGivenToUser, mount.isOverlay) = (options.contains("U"), options.contains("O")) }
     mount.allowsDevices = isPodman && options.contains("dev")
     // Labels for SELinux and hints for other systems need no action, nor does `idmap`: volumes always show the task's ids.

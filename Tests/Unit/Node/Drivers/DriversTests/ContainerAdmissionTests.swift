@@ -97,7 +97,6 @@ import Testing
     for found in sockets {
       #expect(found.problems.isEmpty && ["routing", "logs", "metrics"].allSatisfy(found.warnings.joined().contains))
     }
-    #expect(findings(["volumes": ["a:/b:z:ro"]]).warnings.joined().contains("is ignored"))
     let surplus = findings(["port_map": ["http": 80, "grpc": 81]])
     #expect(surplus.problems.isEmpty && surplus.warnings.count == 1 && surplus.warnings[0].contains("port_map.grpc"))
   }

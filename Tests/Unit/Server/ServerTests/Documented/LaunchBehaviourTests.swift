@@ -224,13 +224,13 @@ import Testing
     try await server.remove()
   }
 
-  @Test func aNameThatNoNodeHasIsWarnedOf() async throws {
+  @Test func aNameThatNoNodeHasIsRefused() async throws {
     let server = try await TestServer()
     var request = JobValidateRequest()
     request.job = try Jobfile(job: "constraint {\nattribute = \"${cpu.numcores}\"\noperator = \">\"\nvalue = \"4\"\n}")
       .parsed()
     let answer = server.server.admission.validate(request, namespace: "default")
-    #expect(answer.validationErrors.isEmpty && answer.warnings.contains("${cpu.numcores}"))
+    #expect(answer.validationErrors.joined().contains("${cpu.numcores}"))
     try await server.remove()
   }
 }
