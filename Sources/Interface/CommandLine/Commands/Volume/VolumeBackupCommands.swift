@@ -12,7 +12,7 @@ let volumeBackup: Command = .init(
     """,
   flags: [.bool("detach", "Return when the backup has begun.")]
 ) { invocation in
-  let found = try invocation.hostVolume(prefix: try invocation.onlyArgument())
+  let found = try invocation.hostVolume(try invocation.onlyArgument(), .changing)
 
   // A backup in progress may lack what was written before this command. One that the schedule begins afterwards will do.
   _ = try invocation.waitForTransfer(of: found)
