@@ -10,7 +10,7 @@ import time
 from agents import Agent, argument_parser, busybox_job, enter_namespaces, figure, running_agent
 
 ROUNDS: int = 15
-# An agent's first tasks copy /etc and find no spare child.
+# An agent's first tasks find no spare child.
 WARM_UP: int = 3
 FIRST: str = "exit_accept4"
 # Each step ends with the next event of its kind.
