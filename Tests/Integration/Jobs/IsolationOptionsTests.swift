@@ -169,10 +169,12 @@ import Testing
       #expect(try await output(agent, "override", script: read, config: "cap_add = [\"dac_override\"]") == "all\n")
       #expect(try await output(agent, "setuid", script: become, config: "cap_add = [\"setuid\"]") == "all\n")
       #expect(try await output(agent, "daemon", script: read, task: "user = \"daemon\"") == "all\ndaemon\n")
-      // Root has all it needs to change what it sees.
+      // Root has all it needs to change its private copy.
       let change = "\(read); echo more >>/laid-in/all; rm /laid-in/root; echo own >/laid-in/root; cat /laid-in/*"
+      let writable = "writable_dirs = [\"/laid-in\"]"
       #expect(
-        try await output(agent, "root", script: change + " 2>/dev/null; true", task: "user = \"root\"")
+        try await output(
+          agent, "root", script: change + " 2>/dev/null; true", config: writable, task: "user = \"root\"")
           == "all\nall\nmore\nown\n")
       #expect(try Files.read("\(folder)/root") == Array("root\n".utf8))
     }

@@ -71,7 +71,8 @@ import Testing
         agent, "exec",
         shellJob("exec", type: "batch", script: "echo $$; \(Self.script)", group: Self.volume, task: Self.mounts))
       #expect(exec.words == "2 \(idsOfExec) key /rw /rw/below \(Self.walls)")
-      #expect(exec.events.contains(reason), "\(exec.events)")
+      // With ids of its own it has binds, and misses nothing.
+      #expect(exec.events.contains(reason) == (idsOfExec == "host"), "\(exec.events)")
       #expect(try FileStatus.of(scratch.folder + "/v/box").uid == 0)
 
       let doctor: Outcome = try await scratch.run(
