@@ -24,17 +24,17 @@ extension StateReader {
 extension StateTable {
   fileprivate static func removeSecrets(from reader: inout StateReader) {
     var kept = OrderedTable<Key, Row>()
-    for (key, row) in reader[keyPath: rows] {
+    for (key, row) in reader.tables[keyPath: rows] {
       if let shown = withoutSecrets(row) { kept.set(key, shown) }
     }
-    reader[keyPath: rows] = kept
+    reader.tables[keyPath: rows] = kept
   }
 
   fileprivate static func printedRows(in reader: StateReader, where isWanted: ((any Record) -> Bool)?)
     throws(CodecError) -> [JSONValue]
   {
     var values: [JSONValue] = []
-    for (key, row) in reader[keyPath: rows] {
+    for (key, row) in reader.tables[keyPath: rows] {
       if let shown = withoutSecrets(row) {
         if let isWanted, (printed(shown) as? any Record).map(isWanted) != true { continue }
         values.append(try JSON.decode(JSONValue.self, from: JSON.encode(printed(shown))))

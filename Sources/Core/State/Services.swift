@@ -166,9 +166,10 @@ extension State {
       if offeredNames.contains(Name(name)) {
         offer(name, by: allocation, at: reader.index)
       } else {
+        let index: UInt64 = reader.index
         reader.services.modify(ServiceKey(allocation.jobKey.namespace, name), initial: ServiceOffers()) { offers in
           offers.allocations.remove(allocation.id)
-          offers.modifyIndex = reader.index
+          offers.modifyIndex = index
           return !offers.allocations.isEmpty
         }
       }

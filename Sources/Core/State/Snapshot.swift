@@ -149,7 +149,7 @@ private struct EndSection: SnapshotSection {
 
 extension StateTable {
   static func section(of reader: StateReader) -> any SnapshotSection {
-    TableSection<Self>(rows: reader[keyPath: rows].makeIterator())
+    TableSection<Self>(rows: reader.tables[keyPath: rows].makeIterator())
   }
 
   static func restore(
@@ -160,7 +160,7 @@ extension StateTable {
       ? try Binary.decode(Item.self, from: bytes, range: range)
       : try Binary.decode(Item.self, from: bytes, range: range, sharing: &shared.fields)
     let row = try Self.row(from: item, shared)
-    state.reader[keyPath: rows].set(key(of: row), row)
+    state.reader.tables[keyPath: rows].set(key(of: row), row)
     index(row, in: &state)
   }
 }

@@ -3,92 +3,217 @@ public import Model
 
 /// The state at one log index, for reading.
 ///
-/// A copy costs a few references, never changes, and can be walked on any thread while the state goes on. Everything is
+/// A copy costs one reference, never changes, and can be walked on any thread while the state goes on. Everything is
 /// in order: identifiers by their bits, names by their bytes, so a list can be cut into pages by its keys.
 public struct StateReader: Sendable {
+  @usableFromInline var storage: StateTables.Storage
+
   /// The index of the last log entry applied.
   public internal(set) var index: UInt64 = 0
   /// The leader's clock in that entry.
   public internal(set) var time: Timestamp = .zeroValue
-  var tableIndexes: [UInt64] = []
+  var tableIndexes: [UInt64] {
+    get { storage.tables.tableIndexes }
+    _modify { yield &tables.tableIndexes }
+  }
 
   /// By id; so are the others.
-  public internal(set) var nodes = OrderedTable<Identifier, Shared<Node>>()
+  public internal(set) var nodes: OrderedTable<Identifier, Shared<Node>> {
+    @inlinable get { storage.tables.nodes }
+    _modify { yield &tables.nodes }
+  }
   /// By namespace and id.
-  public internal(set) var jobs = OrderedTable<JobKey, StoredJob>()
+  public internal(set) var jobs: OrderedTable<JobKey, StoredJob> {
+    @inlinable get { storage.tables.jobs }
+    _modify { yield &tables.jobs }
+  }
   /// By id.
-  public internal(set) var evaluations = OrderedTable<Identifier, Shared<Evaluation>>()
+  public internal(set) var evaluations: OrderedTable<Identifier, Shared<Evaluation>> {
+    @inlinable get { storage.tables.evaluations }
+    _modify { yield &tables.evaluations }
+  }
   /// By id, ended ones included until they are collected.
-  public internal(set) var allocations = OrderedTable<Identifier, Shared<StoredAllocation>>()
+  public internal(set) var allocations: OrderedTable<Identifier, Shared<StoredAllocation>> {
+    @inlinable get { storage.tables.allocations }
+    _modify { yield &tables.allocations }
+  }
   /// By instance.
-  public internal(set) var disks: OrderedTable<DiskKey, Shared<InstanceDisk>> = .init()
+  public internal(set) var disks: OrderedTable<DiskKey, Shared<InstanceDisk>> {
+    @inlinable get { storage.tables.disks }
+    _modify { yield &tables.disks }
+  }
   /// By job and time; see `runs(ofJob:)`.
-  var runs = OrderedTable<RunKey, Shared<TaskRun>>()
-  var runIndexes = RunIndexes()
+  var runs: OrderedTable<RunKey, Shared<TaskRun>> {
+    get { storage.tables.runs }
+    _modify { yield &tables.runs }
+  }
+  var runIndexes: RunIndexes {
+    get { storage.tables.runIndexes }
+    _modify { yield &tables.runIndexes }
+  }
   /// What the autoscaler has done to pools of nodes, by policy.
-  public internal(set) var clusterScalings: OrderedTable<Name, Shared<ClusterScaling>> = OrderedTable()
+  public internal(set) var clusterScalings: OrderedTable<Name, Shared<ClusterScaling>> {
+    @inlinable get { storage.tables.clusterScalings }
+    _modify { yield &tables.clusterScalings }
+  }
   /// By id.
-  public internal(set) var deployments = OrderedTable<Identifier, Shared<Deployment>>()
+  public internal(set) var deployments: OrderedTable<Identifier, Shared<Deployment>> {
+    @inlinable get { storage.tables.deployments }
+    _modify { yield &tables.deployments }
+  }
   /// By namespace and id.
-  public internal(set) var csiVolumes: OrderedTable<CSIVolumeKey, Shared<StoredCSIVolume>> = OrderedTable()
+  public internal(set) var csiVolumes: OrderedTable<CSIVolumeKey, Shared<StoredCSIVolume>> {
+    @inlinable get { storage.tables.csiVolumes }
+    _modify { yield &tables.csiVolumes }
+  }
   /// By volume and allocation.
-  public internal(set) var csiClaims: OrderedTable<CSIClaimKey, Shared<CSIClaim>> = OrderedTable()
+  public internal(set) var csiClaims: OrderedTable<CSIClaimKey, Shared<CSIClaim>> {
+    @inlinable get { storage.tables.csiClaims }
+    _modify { yield &tables.csiClaims }
+  }
   /// By id.
-  public internal(set) var csiPlugins: OrderedTable<Name, Shared<StoredCSIPlugin>> = OrderedTable()
-  var csiPluginUsers: OrderedTable<Name, CSIPluginUsers> = OrderedTable()
+  public internal(set) var csiPlugins: OrderedTable<Name, Shared<StoredCSIPlugin>> {
+    @inlinable get { storage.tables.csiPlugins }
+    _modify { yield &tables.csiPlugins }
+  }
+  var csiPluginUsers: OrderedTable<Name, CSIPluginUsers> {
+    get { storage.tables.csiPluginUsers }
+    _modify { yield &tables.csiPluginUsers }
+  }
   /// The job of each scaling policy, by the policy's id.
-  public internal(set) var scaledJobs: OrderedTable<Identifier, JobKey> = OrderedTable()
-  var csiClaimsByNode: OrderedTable<Identifier, OrderedTable<CSIClaimKey, Nothing>> = OrderedTable()
+  public internal(set) var scaledJobs: OrderedTable<Identifier, JobKey> {
+    @inlinable get { storage.tables.scaledJobs }
+    _modify { yield &tables.scaledJobs }
+  }
+  var csiClaimsByNode: OrderedTable<Identifier, OrderedTable<CSIClaimKey, Nothing>> {
+    get { storage.tables.csiClaimsByNode }
+    _modify { yield &tables.csiClaimsByNode }
+  }
   /// By name.
-  public internal(set) var namespaces = OrderedTable<Name, Shared<Namespace>>()
+  public internal(set) var namespaces: OrderedTable<Name, Shared<Namespace>> {
+    @inlinable get { storage.tables.namespaces }
+    _modify { yield &tables.namespaces }
+  }
   /// By name.
-  public internal(set) var quotas: OrderedTable<Name, Shared<QuotaSpec>> = OrderedTable()
+  public internal(set) var quotas: OrderedTable<Name, Shared<QuotaSpec>> {
+    @inlinable get { storage.tables.quotas }
+    _modify { yield &tables.quotas }
+  }
   /// By namespace.
-  var quotaUse: OrderedTable<Name, QuotaUse> = OrderedTable()
+  var quotaUse: OrderedTable<Name, QuotaUse> {
+    get { storage.tables.quotaUse }
+    _modify { yield &tables.quotaUse }
+  }
   /// The `service_names` of the namespaces.
-  var listedNames: ListedNames = ListedNames()
+  var listedNames: ListedNames {
+    get { storage.tables.listedNames }
+    _modify { yield &tables.listedNames }
+  }
   /// The allocations that have `unlistedNames`, by service.
-  var unlistedServices: OrderedTable<Name, IdentifierSet> = OrderedTable()
+  var unlistedServices: OrderedTable<Name, IdentifierSet> {
+    get { storage.tables.unlistedServices }
+    _modify { yield &tables.unlistedServices }
+  }
   /// By a name of the mesh in lower case, how many jobs of each namespace have it.
-  var meshNames: OrderedTable<Name, [String: Int]> = OrderedTable()
+  var meshNames: OrderedTable<Name, [String: Int]> {
+    get { storage.tables.meshNames }
+    _modify { yield &tables.meshNames }
+  }
   /// By name.
-  public internal(set) var nodePools = OrderedTable<Name, Shared<NodePool>>()
+  public internal(set) var nodePools: OrderedTable<Name, Shared<NodePool>> {
+    @inlinable get { storage.tables.nodePools }
+    _modify { yield &tables.nodePools }
+  }
   /// By name.
-  public internal(set) var aclPolicies = OrderedTable<Name, Shared<ACLPolicy>>()
+  public internal(set) var aclPolicies: OrderedTable<Name, Shared<ACLPolicy>> {
+    @inlinable get { storage.tables.aclPolicies }
+    _modify { yield &tables.aclPolicies }
+  }
   /// By id.
-  public internal(set) var aclRoles = OrderedTable<Identifier, Shared<ACLRole>>()
+  public internal(set) var aclRoles: OrderedTable<Identifier, Shared<ACLRole>> {
+    @inlinable get { storage.tables.aclRoles }
+    _modify { yield &tables.aclRoles }
+  }
   /// By accessor, expired ones included until they are collected.
-  public internal(set) var aclTokens = OrderedTable<Identifier, Shared<ACLToken>>()
-  var aclTokensBySecret = OrderedTable<SecretKey, Shared<ACLToken>>()
+  public internal(set) var aclTokens: OrderedTable<Identifier, Shared<ACLToken>> {
+    @inlinable get { storage.tables.aclTokens }
+    _modify { yield &tables.aclTokens }
+  }
+  var aclTokensBySecret: OrderedTable<SecretKey, Shared<ACLToken>> {
+    get { storage.tables.aclTokensBySecret }
+    _modify { yield &tables.aclTokensBySecret }
+  }
   /// By the accessor of their token.
-  public internal(set) var oneTimeTokens = OrderedTable<Identifier, Shared<OneTimeToken>>()
+  public internal(set) var oneTimeTokens: OrderedTable<Identifier, Shared<OneTimeToken>> {
+    @inlinable get { storage.tables.oneTimeTokens }
+    _modify { yield &tables.oneTimeTokens }
+  }
   /// The index of the last bootstrap of ACLs; 0 for never.
   public internal(set) var aclBootstrapIndex: UInt64 = 0
   /// By name.
-  public internal(set) var authMethods = OrderedTable<Name, Shared<AuthMethod>>()
+  public internal(set) var authMethods: OrderedTable<Name, Shared<AuthMethod>> {
+    @inlinable get { storage.tables.authMethods }
+    _modify { yield &tables.authMethods }
+  }
   /// By id.
-  public internal(set) var bindingRules = OrderedTable<Identifier, Shared<BindingRule>>()
+  public internal(set) var bindingRules: OrderedTable<Identifier, Shared<BindingRule>> {
+    @inlinable get { storage.tables.bindingRules }
+    _modify { yield &tables.bindingRules }
+  }
   /// The dynamic ones, by id.
-  public internal(set) var hostVolumes: OrderedTable<Identifier, Shared<DynamicHostVolume>> = OrderedTable()
+  public internal(set) var hostVolumes: OrderedTable<Identifier, Shared<DynamicHostVolume>> {
+    @inlinable get { storage.tables.hostVolumes }
+    _modify { yield &tables.hostVolumes }
+  }
   /// By id.
-  public internal(set) var hostVolumeClaims: OrderedTable<Identifier, Shared<HostVolumeClaim>> = OrderedTable()
+  public internal(set) var hostVolumeClaims: OrderedTable<Identifier, Shared<HostVolumeClaim>> {
+    @inlinable get { storage.tables.hostVolumeClaims }
+    _modify { yield &tables.hostVolumeClaims }
+  }
   /// By `DynamicHostVolume.destination`.
-  var hostVolumesByDestination: OrderedTable<Identifier, IdentifierSet> = OrderedTable()
-  var hostVolumeClaimsByJob: OrderedTable<JobKey, IdentifierSet> = OrderedTable()
+  var hostVolumesByDestination: OrderedTable<Identifier, IdentifierSet> {
+    get { storage.tables.hostVolumesByDestination }
+    _modify { yield &tables.hostVolumesByDestination }
+  }
+  var hostVolumeClaimsByJob: OrderedTable<JobKey, IdentifierSet> {
+    get { storage.tables.hostVolumeClaimsByJob }
+    _modify { yield &tables.hostVolumeClaimsByJob }
+  }
   /// By namespace and path.
-  public internal(set) var variables = OrderedTable<VariableKey, Shared<StoredVariable>>()
+  public internal(set) var variables: OrderedTable<VariableKey, Shared<StoredVariable>> {
+    @inlinable get { storage.tables.variables }
+    _modify { yield &tables.variables }
+  }
   /// The keys of workload identities, by id.
-  public internal(set) var signingKeys = OrderedTable<Identifier, Shared<StoredSigningKey>>()
+  public internal(set) var signingKeys: OrderedTable<Identifier, Shared<StoredSigningKey>> {
+    @inlinable get { storage.tables.signingKeys }
+    _modify { yield &tables.signingKeys }
+  }
   /// The mesh's certificate authorities, by id.
-  public internal(set) var meshAuthorities: OrderedTable<Identifier, Shared<MeshAuthority>> = OrderedTable()
+  public internal(set) var meshAuthorities: OrderedTable<Identifier, Shared<MeshAuthority>> {
+    @inlinable get { storage.tables.meshAuthorities }
+    _modify { yield &tables.meshAuthorities }
+  }
   /// At most one row; see `clusterCA`.
-  var clusterCAs: OrderedTable<Identifier, Shared<StoredClusterCA>> = OrderedTable()
+  var clusterCAs: OrderedTable<Identifier, Shared<StoredClusterCA>> {
+    get { storage.tables.clusterCAs }
+    _modify { yield &tables.clusterCAs }
+  }
   /// By the id of the join token or of the node.
-  var revocations: OrderedTable<Identifier, Shared<Revocation>> = OrderedTable()
+  var revocations: OrderedTable<Identifier, Shared<Revocation>> {
+    get { storage.tables.revocations }
+    _modify { yield &tables.revocations }
+  }
   /// By destination and source.
-  public internal(set) var intentions: OrderedTable<Name, Shared<Intention>> = OrderedTable()
+  public internal(set) var intentions: OrderedTable<Name, Shared<Intention>> {
+    @inlinable get { storage.tables.intentions }
+    _modify { yield &tables.intentions }
+  }
   /// The region's.
-  public internal(set) var schedulerConfiguration: SchedulerConfiguration
+  public internal(set) var schedulerConfiguration: SchedulerConfiguration {
+    @inlinable get { storage.tables.schedulerConfiguration }
+    _modify { yield &tables.schedulerConfiguration }
+  }
   /// By how much the index of the state is ahead of that of the log's entry: 0 until a snapshot whose indexes were higher
   /// was restored.
   public internal(set) var indexOffset: UInt64 = 0
@@ -101,11 +226,17 @@ public struct StateReader: Sendable {
   /// The newest `LogEntry.format` among the entries that built this state. A server must read it to join the cluster.
   public internal(set) var logFormat: UInt8 = 1
   /// A restoration that is going on.
-  var staged: StagedRestore?
+  var staged: StagedRestore? {
+    get { storage.tables.staged }
+    _modify { yield &tables.staged }
+  }
   /// Which restoration is going on, or was broken off and has left its pieces here; `none` where they were cleared away.
   public var restoration: Identifier? { staged?.id }
   /// Nil until somebody has changed it.
-  var changedAutopilotConfiguration: AutopilotConfiguration?
+  var changedAutopilotConfiguration: AutopilotConfiguration? {
+    get { storage.tables.changedAutopilotConfiguration }
+    _modify { yield &tables.changedAutopilotConfiguration }
+  }
   /// How the leader looks after the members of the cluster.
   public var autopilotConfiguration: AutopilotConfiguration {
     changedAutopilotConfiguration ?? AutopilotConfiguration()
@@ -117,50 +248,122 @@ public struct StateReader: Sendable {
   public struct Nothing: Hashable, Sendable {}
 
   /// Also of nodes that are gone, as long as they have allocations.
-  public internal(set) var allocationsByNode = OrderedTable<Identifier, IdentifierSet>()
+  public internal(set) var allocationsByNode: OrderedTable<Identifier, IdentifierSet> {
+    @inlinable get { storage.tables.allocationsByNode }
+    _modify { yield &tables.allocationsByNode }
+  }
   /// Also of jobs that were purged, as long as they have allocations.
-  public internal(set) var allocationsByJob = OrderedTable<JobKey, IdentifierSet>()
+  public internal(set) var allocationsByJob: OrderedTable<JobKey, IdentifierSet> {
+    @inlinable get { storage.tables.allocationsByJob }
+    _modify { yield &tables.allocationsByJob }
+  }
   /// By the evaluation that placed or changed them last.
-  public internal(set) var allocationsByEvaluation = OrderedTable<Identifier, IdentifierSet>()
+  public internal(set) var allocationsByEvaluation: OrderedTable<Identifier, IdentifierSet> {
+    @inlinable get { storage.tables.allocationsByEvaluation }
+    _modify { yield &tables.allocationsByEvaluation }
+  }
   /// Of those that belong to one.
-  public internal(set) var allocationsByDeployment = OrderedTable<Identifier, IdentifierSet>()
+  public internal(set) var allocationsByDeployment: OrderedTable<Identifier, IdentifierSet> {
+    @inlinable get { storage.tables.allocationsByDeployment }
+    _modify { yield &tables.allocationsByDeployment }
+  }
   /// All allocations, oldest first.
-  public internal(set) var allocationsByCreation: CreationOrder = CreationOrder()
+  public internal(set) var allocationsByCreation: CreationOrder {
+    @inlinable get { storage.tables.allocationsByCreation }
+    _modify { yield &tables.allocationsByCreation }
+  }
   /// All evaluations, oldest first.
-  public internal(set) var evaluationsByCreation: CreationOrder = CreationOrder()
+  public internal(set) var evaluationsByCreation: CreationOrder {
+    @inlinable get { storage.tables.evaluationsByCreation }
+    _modify { yield &tables.evaluationsByCreation }
+  }
   /// All deployments, oldest first.
-  public internal(set) var deploymentsByCreation: CreationOrder = CreationOrder()
+  public internal(set) var deploymentsByCreation: CreationOrder {
+    @inlinable get { storage.tables.deploymentsByCreation }
+    _modify { yield &tables.deploymentsByCreation }
+  }
   /// All tokens, oldest first.
-  public internal(set) var aclTokensByCreation: CreationOrder = CreationOrder()
+  public internal(set) var aclTokensByCreation: CreationOrder {
+    @inlinable get { storage.tables.aclTokensByCreation }
+    _modify { yield &tables.aclTokensByCreation }
+  }
   /// All jobs, the last changed first.
-  public internal(set) var jobsByChange: JobChangeOrder = JobChangeOrder()
+  public internal(set) var jobsByChange: JobChangeOrder {
+    @inlinable get { storage.tables.jobsByChange }
+    _modify { yield &tables.jobsByChange }
+  }
   /// The same without those that were launched from another.
-  public internal(set) var topJobsByChange: JobChangeOrder = JobChangeOrder()
+  public internal(set) var topJobsByChange: JobChangeOrder {
+    @inlinable get { storage.tables.topJobsByChange }
+    _modify { yield &tables.topJobsByChange }
+  }
   /// By the job that they look at.
-  public internal(set) var evaluationsByJob = OrderedTable<JobKey, IdentifierSet>()
+  public internal(set) var evaluationsByJob: OrderedTable<JobKey, IdentifierSet> {
+    @inlinable get { storage.tables.evaluationsByJob }
+    _modify { yield &tables.evaluationsByJob }
+  }
   /// By the job that they roll out.
-  public internal(set) var deploymentsByJob = OrderedTable<JobKey, IdentifierSet>()
+  public internal(set) var deploymentsByJob: OrderedTable<JobKey, IdentifierSet> {
+    @inlinable get { storage.tables.deploymentsByJob }
+    _modify { yield &tables.deploymentsByJob }
+  }
   /// The jobs that were launched from a periodic or parameterized one.
-  public internal(set) var jobsByParent = OrderedTable<JobKey, OrderedTable<Name, Nothing>>()
+  public internal(set) var jobsByParent: OrderedTable<JobKey, OrderedTable<Name, Nothing>> {
+    @inlinable get { storage.tables.jobsByParent }
+    _modify { yield &tables.jobsByParent }
+  }
   /// The system and sysbatch jobs.
-  public internal(set) var jobsOnEveryNode: OrderedTable<JobKey, Nothing> = .init()
+  public internal(set) var jobsOnEveryNode: OrderedTable<JobKey, Nothing> {
+    @inlinable get { storage.tables.jobsOnEveryNode }
+    _modify { yield &tables.jobsOnEveryNode }
+  }
   /// Counts and idempotency tokens of those jobs, by parent.
-  var childIndexes: OrderedTable<JobKey, ChildIndex> = OrderedTable()
+  var childIndexes: OrderedTable<JobKey, ChildIndex> {
+    get { storage.tables.childIndexes }
+    _modify { yield &tables.childIndexes }
+  }
   /// By parent, the dispatched jobs with the number of their allocations that have not ended.
-  var runningChildren: OrderedTable<JobKey, OrderedTable<Name, Int>> = OrderedTable()
+  var runningChildren: OrderedTable<JobKey, OrderedTable<Name, Int>> {
+    get { storage.tables.runningChildren }
+    _modify { yield &tables.runningChildren }
+  }
   /// Who offers which service, by namespace and name; a view of the allocations.
-  public internal(set) var services = OrderedTable<ServiceKey, ServiceOffers>()
+  public internal(set) var services: OrderedTable<ServiceKey, ServiceOffers> {
+    @inlinable get { storage.tables.services }
+    _modify { yield &tables.services }
+  }
   /// Who offers which service of provider `consul`, by its name in lower case; a view of the allocations.
-  public internal(set) var catalog: OrderedTable<Name, ServiceOffers> = OrderedTable()
+  public internal(set) var catalog: OrderedTable<Name, ServiceOffers> {
+    @inlinable get { storage.tables.catalog }
+    _modify { yield &tables.catalog }
+  }
   /// The allocations that accept the mesh's calls, by the service that is called.
-  var meshEndpoints: OrderedTable<Name, IdentifierSet> = OrderedTable()
+  var meshEndpoints: OrderedTable<Name, IdentifierSet> {
+    get { storage.tables.meshEndpoints }
+    _modify { yield &tables.meshEndpoints }
+  }
   /// By their name in lower case.
-  var nodesByName: OrderedTable<Name, IdentifierSet> = OrderedTable()
+  var nodesByName: OrderedTable<Name, IdentifierSet> {
+    get { storage.tables.nodesByName }
+    _modify { yield &tables.nodesByName }
+  }
   /// Counts by job; also of jobs that were purged, as long as something of them is left.
-  public internal(set) var activity = OrderedTable<JobKey, JobActivity>()
+  public internal(set) var activity: OrderedTable<JobKey, JobActivity> {
+    @inlinable get { storage.tables.activity }
+    _modify { yield &tables.activity }
+  }
 
   init(schedulerConfiguration: SchedulerConfiguration) {
-    self.schedulerConfiguration = schedulerConfiguration
+    storage = StateTables.Storage(StateTables(schedulerConfiguration: schedulerConfiguration))
+  }
+
+  /// The first change after a copy takes a storage of its own, in which each table still shares its rows. Later ones are in place.
+  var tables: StateTables {
+    _read { yield storage.tables }
+    _modify {
+      if !isKnownUniquelyReferenced(&storage) { storage = StateTables.Storage(storage.tables) }
+      yield &storage.tables
+    }
   }
 
   // MARK: Looking up

@@ -3,7 +3,7 @@ import Model
 import Scheduler
 import State
 
-/// Counts a group's allocations and finds what is most wrong with it. As a value, each copy would retain every table of the state.
+/// Counts a group's allocations and finds what is most wrong with it.
 final class GroupStatus {
   private(set) var counts: JobHealth.Group = .init()
   private(set) var condition: HealthCondition?

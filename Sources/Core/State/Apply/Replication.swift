@@ -51,7 +51,7 @@ extension State {
   mutating func copy<T: RecordTable>(_ records: [T.Item], into table: T.Type, _ changes: inout Changes)
   where T.Item: ReplicatedRecord {
     for var record in records {
-      record.createIndex = reader[keyPath: T.rows][T.key(of: Shared(record))]?.value.createIndex ?? reader.index
+      record.createIndex = reader.tables[keyPath: T.rows][T.key(of: Shared(record))]?.value.createIndex ?? reader.index
       record.modifyIndex = reader.index
       put(record, in: table, &changes)
     }

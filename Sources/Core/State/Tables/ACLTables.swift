@@ -10,7 +10,7 @@ enum ACLPolicyTable: RecordTable {
   static let name: String = "ACLPolicies"
   static let snapshotTag: Int = 20
   static let eventTopic: StaticString? = "ACLPolicy"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Name, Row>> { \.aclPolicies }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Name, Row>> { \.aclPolicies }
 
   static func key(of row: Row) -> Name { Name(row.value.name) }
   static func withoutSecrets(_ row: Row) -> Row? { row }
@@ -27,7 +27,7 @@ enum ACLRoleTable: RecordTable {
   static let name: String = "ACLRoles"
   static let snapshotTag: Int = 21
   static let eventTopic: StaticString? = "ACLRole"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.aclRoles }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.aclRoles }
 
   static func key(of row: Row) -> Identifier { row.value.id }
   static func withoutSecrets(_ row: Row) -> Row? { row }
@@ -47,7 +47,7 @@ enum ACLTokenTable: RecordTable {
   static let name: String = "ACLTokens"
   static let snapshotTag: Int = 22
   static let eventTopic: StaticString? = "ACLToken"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.aclTokens }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.aclTokens }
 
   static func key(of row: Row) -> Identifier { row.value.accessorID }
   static func withoutSecrets(_ row: Row) -> Row? { Shared(redacted(row)) }
@@ -82,7 +82,7 @@ enum OneTimeTokenTable: RecordTable {
   static let id: Table = .oneTimeTokens
   static let name: String = "OneTimeTokens"
   static let snapshotTag: Int = 23
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.oneTimeTokens }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.oneTimeTokens }
 
   static func key(of row: Row) -> Identifier { row.value.accessorID }
   static func withoutSecrets(_ row: Row) -> Row? { nil }

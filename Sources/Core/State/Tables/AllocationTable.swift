@@ -11,7 +11,7 @@ enum AllocationTable: StateTable {
   static let name: String = "Allocs"
   static let snapshotTag: Int = 9
   static let eventTopic: StaticString? = "Allocation"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.allocations }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.allocations }
 
   static func key(of row: Row) -> Identifier { row.value.id }
 

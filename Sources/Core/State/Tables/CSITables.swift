@@ -56,7 +56,7 @@ enum CSIVolumeTable: RecordTable {
   static let name: String = "CSIVolumes"
   static let snapshotTag: Int = 36
   static let eventTopic: StaticString? = "CSIVolume"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<CSIVolumeKey, Row>> { \.csiVolumes }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<CSIVolumeKey, Row>> { \.csiVolumes }
 
   static func key(of row: Row) -> CSIVolumeKey { row.value.key }
 
@@ -94,7 +94,7 @@ enum CSIClaimTable: RecordTable {
   static let id: Table = .csiClaims
   static let name: String = "CSIClaims"
   static let snapshotTag: Int = 37
-  static var rows: WritableKeyPath<StateReader, OrderedTable<CSIClaimKey, Row>> { \.csiClaims }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<CSIClaimKey, Row>> { \.csiClaims }
 
   static func key(of row: Row) -> CSIClaimKey { row.value.key }
 
@@ -131,7 +131,7 @@ enum CSIPluginTable: RecordTable {
   static let name: String = "CSIPlugins"
   static let snapshotTag: Int = 38
   static let eventTopic: StaticString? = "CSIPlugin"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Name, Row>> { \.csiPlugins }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Name, Row>> { \.csiPlugins }
 
   static func key(of row: Row) -> Name { Name(row.value.plugin.id) }
 

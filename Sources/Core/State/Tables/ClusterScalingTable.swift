@@ -9,7 +9,7 @@ enum ClusterScalingTable: RecordTable {
   static let id: Table = .clusterScalings
   static let name: String = "ClusterScalings"
   static let snapshotTag: Int = 45
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Name, Row>> { \.clusterScalings }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Name, Row>> { \.clusterScalings }
 
   static func key(of row: Row) -> Name { Name(row.value.policy) }
 

@@ -10,7 +10,7 @@ enum DeploymentTable: RecordTable {
   static let name: String = "Deployments"
   static let snapshotTag: Int = 8
   static let eventTopic: StaticString? = "Deployment"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.deployments }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.deployments }
 
   static func key(of row: Row) -> Identifier { row.value.id }
 

@@ -46,7 +46,7 @@ enum DiskTable: RecordTable {
   static let id: Table = .disks
   static let name: String = "Disks"
   static let snapshotTag: Int = 53
-  static var rows: WritableKeyPath<StateReader, OrderedTable<DiskKey, Row>> { \.disks }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<DiskKey, Row>> { \.disks }
 
   static func key(of row: Row) -> DiskKey { DiskKey(row.value) }
 

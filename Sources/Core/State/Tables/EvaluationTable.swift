@@ -10,7 +10,7 @@ enum EvaluationTable: RecordTable {
   static let name: String = "Evals"
   static let snapshotTag: Int = 7
   static let eventTopic: StaticString? = "Evaluation"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.evaluations }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.evaluations }
 
   static func key(of row: Row) -> Identifier { row.value.id }
 

@@ -10,7 +10,7 @@ enum HostVolumeTable: RecordTable {
   static let name: String = "HostVolumes"
   static let snapshotTag: Int = 43
   static let eventTopic: StaticString? = "HostVolume"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.hostVolumes }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.hostVolumes }
 
   static func key(of row: Row) -> Identifier { row.value.id }
 
@@ -47,7 +47,7 @@ enum HostVolumeClaimTable: RecordTable {
   static let id: Table = .hostVolumeClaims
   static let name: String = "HostVolumeClaims"
   static let snapshotTag: Int = 44
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.hostVolumeClaims }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.hostVolumeClaims }
 
   static func key(of row: Row) -> Identifier { row.value.id }
 

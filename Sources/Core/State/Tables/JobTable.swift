@@ -10,7 +10,7 @@ enum JobTable: StateTable {
   static let name: String = "Jobs"
   static let snapshotTag: Int = 6
   static let eventTopic: StaticString? = "Job"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<JobKey, Row>> { \.jobs }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<JobKey, Row>> { \.jobs }
 
   static func key(of row: Row) -> JobKey { row.key }
 

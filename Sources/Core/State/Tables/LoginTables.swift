@@ -10,7 +10,7 @@ enum AuthMethodTable: RecordTable {
   static let name: String = "ACLAuthMethods"
   static let snapshotTag: Int = 27
   static let eventTopic: StaticString? = "ACLAuthMethod"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Name, Row>> { \.authMethods }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Name, Row>> { \.authMethods }
 
   static func key(of row: Row) -> Name { Name(row.value.name) }
 
@@ -33,7 +33,7 @@ enum BindingRuleTable: RecordTable {
   static let name: String = "ACLBindingRules"
   static let snapshotTag: Int = 28
   static let eventTopic: StaticString? = "ACLBindingRule"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.bindingRules }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.bindingRules }
 
   static func key(of row: Row) -> Identifier { row.value.id }
 

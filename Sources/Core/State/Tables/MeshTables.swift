@@ -84,7 +84,7 @@ enum MeshAuthorityTable: RecordTable {
   static let id: Table = .meshAuthorities
   static let name: String = "MeshAuthorities"
   static let snapshotTag: Int = 48
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.meshAuthorities }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.meshAuthorities }
 
   static func key(of row: Row) -> Identifier { row.value.id }
 
@@ -103,7 +103,7 @@ enum IntentionTable: RecordTable {
   static let id: Table = .intentions
   static let name: String = "Intentions"
   static let snapshotTag: Int = 49
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Name, Row>> { \.intentions }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Name, Row>> { \.intentions }
 
   static func key(of row: Row) -> Name { key(row.value.source, row.value.destination) }
 

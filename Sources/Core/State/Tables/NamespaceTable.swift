@@ -9,7 +9,7 @@ enum NamespaceTable: RecordTable {
   static let id: Table = .namespaces
   static let name: String = "Namespaces"
   static let snapshotTag: Int = 2
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Name, Row>> { \.namespaces }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Name, Row>> { \.namespaces }
 
   static func key(of row: Row) -> Name { Name(row.value.name) }
 

@@ -10,7 +10,7 @@ enum NodePoolTable: RecordTable {
   static let name: String = "NodePools"
   static let snapshotTag: Int = 3
   static let eventTopic: StaticString? = "NodePool"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Name, Row>> { \.nodePools }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Name, Row>> { \.nodePools }
 
   static func key(of row: Row) -> Name { Name(row.value.name) }
 

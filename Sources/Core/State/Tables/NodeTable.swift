@@ -10,7 +10,7 @@ enum NodeTable: StateTable {
   static let name: String = "Nodes"
   static let snapshotTag: Int = 4
   static let eventTopic: StaticString? = "Node"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.nodes }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.nodes }
 
   static func key(of row: Row) -> Identifier { row.value.id }
 

@@ -26,7 +26,7 @@ enum QuotaTable: RecordTable {
   static let id: Table = .quotas
   static let name: String = "Quotas"
   static let snapshotTag: Int = 52
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Name, Row>> { \.quotas }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Name, Row>> { \.quotas }
 
   static func key(of row: Row) -> Name { Name(row.value.name) }
 

@@ -46,7 +46,7 @@ enum RunTable: RecordTable {
   static let id: Table = .runs
   static let name: String = "Runs"
   static let snapshotTag: Int = 41
-  static var rows: WritableKeyPath<StateReader, OrderedTable<RunKey, Row>> { \.runs }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<RunKey, Row>> { \.runs }
 
   static func key(of row: Row) -> RunKey {
     let run = row.value

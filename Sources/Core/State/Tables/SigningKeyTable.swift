@@ -48,7 +48,7 @@ enum SigningKeyTable: RecordTable {
   static let id: Table = .signingKeys
   static let name: String = "SigningKeys"
   static let snapshotTag: Int = 32
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.signingKeys }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.signingKeys }
 
   static func key(of row: Row) -> Identifier { row.value.id }
 

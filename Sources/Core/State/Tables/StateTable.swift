@@ -19,7 +19,7 @@ protocol StateTable: Sendable {
   static var snapshotTag: Int { get }
   /// The topic of its events. Nil, the default, if it has no events.
   static var eventTopic: StaticString? { get }
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Key, Row>> { get }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Key, Row>> { get }
 
   static func key(of row: Row) -> Key
   /// Encodes a row. Values that rows share are written to `snapshot` first, and referred to by number.
@@ -51,7 +51,7 @@ extension StateTable {
   static func eventSubject(of row: Row) -> EventSubject? { nil }
   static func printed(secretAt key: Key) -> String? { nil }
 
-  static func count(in reader: StateReader) -> Int { reader[keyPath: rows].count }
+  static func count(in reader: StateReader) -> Int { reader.tables[keyPath: rows].count }
 
   static func event(for row: Row) -> ChangeEvent? {
     guard let eventTopic, let subject = eventSubject(of: row) else { return nil }
@@ -81,7 +81,7 @@ extension State {
   /// Inserts or replaces a row, updates the table's indexes and records the change.
   mutating func put<T: RecordTable>(_ item: T.Item, in table: T.Type, _ changes: inout Changes) {
     let row = Shared(item)
-    if let old = reader[keyPath: T.rows].set(T.key(of: row), row) { T.unindex(old, in: &self) }
+    if let old = reader.tables[keyPath: T.rows].set(T.key(of: row), row) { T.unindex(old, in: &self) }
     T.index(row, in: &self)
     changes.records.append(T.change(of: row, isRemoval: false))
     changes.tables.insert(T.id)
@@ -89,7 +89,7 @@ extension State {
 
   /// Removes a row, if there is one, updates the table's indexes and records the change.
   mutating func remove<T: RecordTable>(_ key: T.Key, from table: T.Type, _ changes: inout Changes) {
-    guard let old = reader[keyPath: T.rows].remove(key) else { return }
+    guard let old = reader.tables[keyPath: T.rows].remove(key) else { return }
     T.unindex(old, in: &self)
     changes.records.append(T.change(of: old, isRemoval: true))
     changes.tables.insert(T.id)

@@ -55,7 +55,7 @@ enum ClusterCATable: RecordTable {
   static let id: Table = .clusterCAs
   static let name: String = "ClusterCA"
   static let snapshotTag: Int = 165
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.clusterCAs }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.clusterCAs }
 
   static func key(of row: Row) -> Identifier { .none }
 
@@ -72,7 +72,7 @@ enum RevocationTable: RecordTable {
   static let id: Table = .revocations
   static let name: String = "Revocations"
   static let snapshotTag: Int = 166
-  static var rows: WritableKeyPath<StateReader, OrderedTable<Identifier, Row>> { \.revocations }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<Identifier, Row>> { \.revocations }
 
   static func key(of row: Row) -> Identifier { row.value.id }
 

@@ -10,7 +10,7 @@ enum VariableTable: RecordTable {
   static let name: String = "Variables"
   static let snapshotTag: Int = 12
   static let eventTopic: StaticString? = "Variable"
-  static var rows: WritableKeyPath<StateReader, OrderedTable<VariableKey, Row>> { \.variables }
+  static var rows: WritableKeyPath<StateTables, OrderedTable<VariableKey, Row>> { \.variables }
 
   static func key(of row: Row) -> VariableKey { VariableKey(row.value.namespace, row.value.path) }
 
