@@ -9,7 +9,7 @@ public import Server
 public import Telemetry
 
 /// What the routes work on: the parts that this agent plays, and what it knows of itself.
-public struct APIContext: Sendable {
+public final class APIContext: Sendable {
   /// The server, where the agent is one.
   public let server: Server?
   /// The client, where the agent is one.

@@ -32,8 +32,8 @@ extension Subsystem {
   var core: ServerCore { base.core }
   var links: PeerLinks { base.links }
   var logger: Logger { base.logger }
-  /// As given.
-  public var configuration: ServerConfiguration { base.configuration }
+  /// As given. It is lent, because a copy would retain all its fields.
+  public var configuration: ServerConfiguration { _read { yield base.configuration } }
   /// Who this server is for good.
   public var id: Identifier { core.id }
 
