@@ -28,6 +28,7 @@ public final class EventBroker: Sendable {
 
   private let contents = Mutex(Contents())
   private let followers: Broadcast<Topic, Changes> = Broadcast()
+  private let newFollowers: Signal = Signal()
 
   /// Everything from `index` on: what is kept of it at once, the rest as it happens. Ends when the server stops, or when
   /// more waits than a follower may leave waiting.
@@ -41,7 +42,13 @@ public final class EventBroker: Sendable {
       return followers.follow(
         withHealth ? [.records, .health] : [.records], startingWith: missed, capacity: Self.waitingEntries)
     }
+    if withHealth { newFollowers.notify() }
     return stream ?? AsyncStream { $0.finish() }
+  }
+
+  /// Returns as soon as somebody follows the health of jobs, or after `limit`.
+  func waitForHealthFollower(for limit: Duration) async {
+    await newFollowers.wait(for: limit) { followers.hasFollowers(of: .health) }
   }
 
   func publish(_ all: some Sequence<Changes>) {

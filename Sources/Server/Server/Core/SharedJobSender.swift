@@ -51,3 +51,23 @@ struct SharedJobSender {
     return uses
   }
 }
+
+extension NodeAllocationsMessage {
+  /// Jobs share most of their memory in the state, but not when they are encoded: a node may run thousands of launches of one job.
+  private static let jobBytes: Int = 1 << 20
+
+  /// Takes out about `jobBytes` of jobs, as a message to be sent before this one. Nil when the rest may travel with the allocations.
+  mutating func takeSurplusJobs() -> NodeAllocationsMessage? {
+    var bytes: Int = 0
+    for place in jobs.indices.dropFirst().reversed() {
+      bytes += Binary.encode(jobs[place]).count
+      guard bytes >= Self.jobBytes else { continue }
+
+      var ahead = NodeAllocationsMessage()
+      ahead.jobs = Array(jobs[place...])
+      jobs.removeSubrange(place...)
+      return ahead
+    }
+    return nil
+  }
+}

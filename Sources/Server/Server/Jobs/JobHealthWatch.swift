@@ -43,6 +43,8 @@ final class JobHealthWatch: Sendable {
 
   /// A long queue must not delay the events of the jobs that have changed.
   private static let waitingJobsAtOnce: Int = 100
+  /// Bounds how long an old state and the keys of purged jobs are kept while nobody follows.
+  private static let longestUnfollowedPause: Duration = .seconds(5)
 
   private struct Known {
     let health: JobHealth
@@ -99,6 +101,8 @@ final class JobHealthWatch: Sendable {
       let took: Duration = await judgeTouchedJobs(beside: core)
       // However large and busy the jobs are, this takes a twentieth of a thread at most.
       guard await sleep(for: max(took * 19, .milliseconds(100))) else { return }
+      // Without a follower it takes a tenth of that. Whoever needs a job's health meanwhile judges the job itself.
+      await core.events.waitForHealthFollower(for: min(took * 180, Self.longestUnfollowedPause))
     }
   }
 
