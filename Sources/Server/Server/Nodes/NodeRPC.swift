@@ -136,6 +136,7 @@ struct NodeRPC: Subsystem {
       } else if delta.changed.isEmpty, delta.removed.isEmpty, message.namespaces.isEmpty {
         continue
       }
+      while let jobs = message.takeSurplusJobs() { try await stream.write(ClientRPC.frame(jobs)) }
       try await stream.write(ClientRPC.frame(message))
       metrics?.record(since: began, by: self)
     }

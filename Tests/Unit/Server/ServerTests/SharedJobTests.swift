@@ -31,6 +31,29 @@ import Testing
     try await server.remove()
   }
 
+  @Test(arguments: [(10, 1), (400_000, 4)])
+  func largeJobsGoAheadOfTheirAllocations(jobBytes: Int, expectedMessages: Int) throws {
+    var message = NodeAllocationsMessage()
+    for number: UInt64 in 1...10 {
+      var entry = NumberedJob()
+      entry.number = number
+      entry.job.id = "job-\(number)"
+      entry.job.meta["large"] = String(repeating: "x", count: jobBytes)
+      message.jobs.append(entry)
+      message.allocations.append(Allocation())
+      message.jobNumbers.append(number)
+    }
+
+    var sent: [NodeAllocationsMessage] = []
+    while let jobs = message.takeSurplusJobs() { sent.append(jobs) }
+    sent.append(message)
+    #expect(sent.count == expectedMessages && sent.allSatisfy { Binary.encode($0).count < 2 << 20 })
+
+    var receiver = SharedJobReceiver()
+    let received: [Allocation] = try sent.flatMap { try receiver.resolve($0).allocations }
+    #expect(received.map { $0.job?.id } == (1...10).map { "job-\($0)" })
+  }
+
   @Test func aReleasedJobIsSentAgain() async throws {
     let server = try await TestServer()
     let node = try await FakeNode(server, "one") {
