@@ -49,6 +49,6 @@ extension Sandbox {
       guard let above = try? FileStatus.of("/" + segments.prefix(count).joined(separator: "/")) else { return false }
       return above.uid == 0 && above.permissions & 0o011 == 0
     }
-    return !isSheltered && MountTable().honoursSetuid(within: path)
+    return !isSheltered && MountTable(isFresh: true).honoursSetuid(within: path)
   }
 }

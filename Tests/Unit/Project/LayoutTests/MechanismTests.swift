@@ -14,6 +14,7 @@ import Testing
       "a source is no URL: it has getter::, //subdirectory, scp's notation and plain paths, and refuses more than URLParts"
     ),
     ("Supervisor/Server/SupervisorServer.swift", "mount table", "it polls the file for changes and never reads it"),
+    ("Drivers/Root/MountTable.swift", "mount table", "it polls the file for changes, and Proc reads it"),
     ("Supervisor/Server/Spares.swift", "mount table", "it compares the file's bytes with earlier ones, unparsed"),
     ("Supervisor/Server/ClientDisks.swift", "mount table", "it reads that of another process, and Proc parses it"),
     ("Server/Core/NodeVisits.swift", "bare yield", "it works on the core's own thread, which is not of the pool"),

@@ -1,12 +1,16 @@
 internal import Isolation
 internal import Linux
+internal import Locks
 
 /// The host's mounts at one moment. Paths have no symbolic links. Calls block.
 struct MountTable {
   private static let imageTypes: Set<String> = ["erofs", "iso9660", "squashfs"]
 
   /// Empty without /proc, where no task can start.
-  private let mounts: [Proc.MountInfo] = (try? Proc.mounts()) ?? []
+  private let mounts: [Proc.MountInfo]
+
+  /// - Parameter isFresh: reads the table anew. For paths that may just have been renamed, as those of volumes.
+  init(isFresh: Bool = false) { mounts = (try? isFresh ? Proc.mounts() : KnownMounts.current()) ?? [] }
 
   func mountPoints(below directory: String) -> [String] {
     Set(mounts.map(\.target).filter { $0.lies(below: directory) }).sorted()
@@ -42,6 +46,35 @@ struct MountTable {
     // Of several mounts on one path the last is visible.
     let above = mounts.reversed().filter { $0.target == path || path.lies(below: $0.target) }
     return above.max { $0.target.utf8.count < $1.target.utf8.count }
+  }
+}
+
+/// Every start of a task needs the mount table, which is slow to read on a host with many mounts and rarely changes.
+private struct KnownMounts: Sendable {
+  /// The kernel reports each mount, remount and unmount, but not the renaming of a directory above a mount point.
+  private static let lifetimeNanoseconds: Int64 = 10_000_000_000
+  private static let last: Mutex<KnownMounts?> = Mutex(nil)
+
+  /// Opened before `mounts` were read, so that it reports any change that they may lack.
+  private let table: OpenFile
+  private let mounts: [Proc.MountInfo]
+  private let expiry: Int64
+
+  static func current() throws -> [Proc.MountInfo] {
+    try last.withLock { last in
+      // Taken out first, because a change is reported only once.
+      if let known = last.take(), Clock.monotonicNanoseconds < known.expiry,
+        try poll(known.table.descriptor, .priority, timeoutMilliseconds: 0).isEmpty
+      {
+        last = known
+        return known.mounts
+      }
+
+      let table = OpenFile(try FileDescriptor.open("/proc/self/mountinfo"))
+      let mounts: [Proc.MountInfo] = try Proc.mounts()
+      last = KnownMounts(table: table, mounts: mounts, expiry: Clock.monotonicNanoseconds + lifetimeNanoseconds)
+      return mounts
+    }
   }
 }
 
