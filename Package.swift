@@ -420,7 +420,7 @@ let testTargets: [Target] = [
   tests("Protocols/GRPCTests", ["GRPC", "Linux", "TestKit"]),
   tests("Protocols/TLSTests", ["TLS"]),
   tests("Protocols/JWTTests", ["BaseEncoding", "Codec", "JWT", "Linux", "TestKit"]),
-  tests("Protocols/HTTPTests", ["CNet", "CZ", "HTTP", "Linux", "Net", "TLS", "TestKit"]),
+  tests("Protocols/HTTPTests", ["Async", "CNet", "CZ", "HTTP", "Linux", "Net", "TLS", "TestKit"]),
   tests("Protocols/TransportTests", ["CNet", "Linux", "Net", "TLS", "TestKit", "Transport"]),
   tests("Protocols/DNSTests", ["DNS"]),
 

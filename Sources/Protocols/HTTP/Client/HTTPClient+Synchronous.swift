@@ -64,8 +64,10 @@ extension HTTPClient {
     head: (HTTPClientResponseHead) throws(HTTPClientError) -> Void,
     chunk: ([UInt8]) throws(HTTPClientError) -> Void
   ) throws(HTTPClientError) -> HTTPClientResponseHead {
-    if DirectExchange.canDo(request, configuration) {
-      return try DirectExchange.perform(request, configuration, head: head, chunk: chunk)
+    if DirectExchange.canDo(request, configuration),
+      let answer = try DirectExchange.perform(request, configuration, head: head, chunk: chunk)
+    {
+      return answer
     }
     let handle = try CurlHandle.make(request, configuration)
     return try withoutActuallyEscaping(head) { head throws(HTTPClientError) in

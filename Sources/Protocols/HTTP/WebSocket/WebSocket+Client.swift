@@ -2,10 +2,11 @@ internal import Async
 internal import BaseEncoding
 internal import CCurl
 internal import Glibc
+internal import Linux
 internal import Net
 
 extension WebSocket {
-  /// Opens a WebSocket to a server: libcurl connects (proxy, TLS, Unix socket and all), the rest is ours.
+  /// Opens a WebSocket to a server. libcurl connects where that takes TLS, a proxy or a name lookup; the rest is ours.
   ///
   /// - Parameters:
   ///   - request: a GET with an http, https, ws or wss URL; its headers are sent with the handshake.
@@ -20,17 +21,15 @@ extension WebSocket {
       request.url = "http" + request.url.dropFirst(2)
     }
     let key = Base64.text((0..<16).map { _ in UInt8.random(in: .min ... .max) })
-    let connection: CurlConnection = try await BlockingPool.shared.run { [request] () throws(HTTPClientError) in
-      try CurlConnection(request, configuration)
-    }
     guard let loop = SocketLoop.shared else {
       throw HTTPClientError(
         .other,
         "\(request.method) \(withoutSecrets(request.url)) failed: no descriptor or thread left; raise the limits (ulimit -n, -u)"
       )
     }
-    let socket = HTTPUpgradedSocket(
-      descriptor: connection.descriptor, early: [], loop: loop, io: connection, release: {})
+    let socket: HTTPUpgradedSocket = try await BlockingPool.shared.run { [request] () throws(HTTPClientError) in
+      try dial(request, configuration, loop)
+    }
     do {
       try await socket.write(handshake(request, key, configuration))
       let early = try await readAnswer(socket, request, key)
@@ -40,6 +39,18 @@ extension WebSocket {
       socket.close()
       throw error
     }
+  }
+
+  private static func dial(_ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration, _ loop: SocketLoop)
+    throws(HTTPClientError) -> HTTPUpgradedSocket
+  {
+    if request.url.hasPrefix("http://"), DirectExchange.canDo(request, configuration) {
+      let descriptor: Int32 = try DirectExchange.connect(request, configuration).release()
+      return HTTPUpgradedSocket(descriptor: descriptor, early: [], loop: loop) { Glibc.close(descriptor) }
+    }
+
+    let connection = try CurlConnection(request, configuration)
+    return HTTPUpgradedSocket(descriptor: connection.descriptor, early: [], loop: loop, io: connection, release: {})
   }
 
   private static func handshake(_ request: HTTPClientRequest, _ key: String, _ configuration: HTTPClientConfiguration)

@@ -43,12 +43,16 @@ public final class TLSSession {
   private var hasFinished = false
 
   /// Begins a session; a client's first bytes are in `takeOutput` after the first `receive` or `start`.
-  public init(_ side: Side, credentials: TLSCredentials, protocols: TLSProtocols = .standard) throws(TLSError) {
+  /// - Parameter showsAnyCertificate: a client shows its certificate even to a server that has named only other CAs.
+  public init(
+    _ side: Side, credentials: TLSCredentials, protocols: TLSProtocols = .standard, showsAnyCertificate: Bool = false
+  ) throws(TLSError) {
     self.side = side
     self.credentials = credentials
     self.protocols = protocols
     var session: gnutls_session_t?
-    let flags = if case .client = side { SERAI_GNUTLS_CLIENT } else { SERAI_GNUTLS_SERVER }
+    var flags = if case .client = side { SERAI_GNUTLS_CLIENT } else { SERAI_GNUTLS_SERVER }
+    if showsAnyCertificate { flags |= UInt32(GNUTLS_FORCE_CLIENT_CERT) }
     try check(gnutls_init(&session, flags), "begin a TLS session")
     guard let session else { throw TLSError("begin a TLS session", reason: "no memory") }
     self.session = session
@@ -59,7 +63,8 @@ public final class TLSSession {
       "use the TLS credentials")
     switch side {
     case .client(let serverName, _):
-      if let serverName {
+      // SNI has no addresses (RFC 6066 §3).
+      if let serverName, !serverName.contains(":"), !serverName.allSatisfy({ $0.isNumber || $0 == "." }) {
         try check(
           gnutls_server_name_set(session, GNUTLS_NAME_DNS, serverName, serverName.utf8.count), "use the server name")
       }

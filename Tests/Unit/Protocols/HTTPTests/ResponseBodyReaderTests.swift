@@ -95,6 +95,7 @@ import Testing
     }
     let proxy: [String: String] = ["HTTP_PROXY": "http://proxy.invalid"]
     #expect(canAskAgent("http://192.0.2.1:4646/v1/jobs") && canAskAgent("http://[2001:db8::1]:4646/"))
+    #expect(canAskAgent("http://localhost:4646/"))
     #expect(!canAskAgent("http://agent.invalid/") && !canAskAgent("https://192.0.2.1/"))
     #expect(!canAskAgent("http://192.0.2.1/", environment: proxy))
     #expect(canAskAgent("http://192.0.2.1/", environment: proxy.merging(["no_proxy": "192.0.2.0/24"]) { $1 }))

@@ -1,3 +1,4 @@
+import Async
 import Linux
 import TLS
 import TestKit
@@ -35,6 +36,42 @@ import Testing
       let response = try? await HTTPClient().request(HTTPClientRequest(url: "https://127.0.0.1:\(port)/"), tls: tls)
       #expect((response?.status == .ok) == isClient)
     }
+    await server.stop()
+  }
+
+  @Test func anAgentIsAskedOverTLSWithoutLibcurlOnlyIfItIsTrusted() async throws {
+    let folder = try TemporaryFolder()
+    let authority = try CertificateAndKey.authority(Self.subject("ca"))
+    let own = try authority.issue(Self.subject("agent"), isServer: true, isClient: true)
+    var configuration = HTTPServerConfiguration(addresses: [.tcp(host: "127.0.0.1", port: 0)])
+    configuration.security = HTTPServerSecurity(
+      certificate: try ServedCertificate(certificate: own.certificate, key: own.key),
+      clientAuthority: authority.certificate)
+    let server = try HTTPServer(configuration: configuration) { HTTPResponse(bytes: $0.body) }
+    guard case .tcp(_, let port)? = try server.start().first else { throw HTTPClientError(.other, "no port") }
+
+    try Files.replace(folder.path + "/ca.pem", with: authority.certificate)
+    try Files.replace(folder.path + "/other.pem", with: try CertificateAndKey.authority(Self.subject("x")).certificate)
+    try Files.replace(folder.path + "/own.pem", with: own.certificate + own.key)
+    let body: [UInt8] = (0..<200_000).map { UInt8($0 % 251) }
+    let request = HTTPClientRequest(method: .put, url: "https://127.0.0.1:\(port)/", body: body)
+    func echo(trusting file: String, name: String? = nil) async throws -> [UInt8]? {
+      var caller = HTTPClientConfiguration()
+      caller.isForAgent = true
+      caller.tls.caFile = "\(folder.path)/\(file)"
+      caller.tls.certificateFile = folder.path + "/own.pem"
+      caller.tls.serverName = name
+      try #require(DirectExchange.canDo(request, caller))
+      return try await BlockingPool.shared.run { [caller] in
+        var received: [UInt8] = []
+        let head = try DirectExchange.perform(request, caller, head: { _ in }, chunk: { received += $0 })
+        return head == nil ? nil : received
+      }
+    }
+
+    #expect(try await echo(trusting: "ca.pem") == body)
+    #expect(try await echo(trusting: "other.pem") == nil)
+    #expect(try await echo(trusting: "ca.pem", name: "another.invalid") == nil)
     await server.stop()
   }
 
