@@ -13,11 +13,12 @@ extension APIContext {
     switch response.body {
     case .bytes: break
     case .stream(let produce):
-      response.body = .stream { writer in try await whileAdmitted(request, to: right) { try await produce(writer) } }
+      response.body = .stream { writer in try await self.whileAdmitted(request, to: right) { try await produce(writer) }
+      }
     case .upgrade(let serve):
       response.body = .upgrade { socket in
         do {
-          try await whileAdmitted(request, to: right) {
+          try await self.whileAdmitted(request, to: right) {
             await serve(socket)
           } onRefusal: {
             socket.close()
@@ -37,11 +38,11 @@ extension APIContext {
       group.addTask(operation: work)
       group.addTask {
         do {
-          try await watch(request, right)
+          try await self.watch(request, right)
         } catch {
           guard !Task.isCancelled else { throw error }
           onRefusal()
-          await audit?.recordRefusal(of: request, error)
+          await self.audit?.recordRefusal(of: request, error)
           throw error
         }
       }

@@ -105,7 +105,7 @@ extension APIContext {
       for region in regions {
         group.addTask {
           do {
-            let response: HTTPResponse = try await forward(request, toRegion: region, isReading: true)
+            let response: HTTPResponse = try await self.forward(request, toRegion: region, isReading: true)
             let text = String(decoding: try await response.shortBody(), as: UTF8.self)
             guard response.status == .ok else { throw APIError(response.status, "region \"\(region)\": \(text)") }
             return (region, .success(response.headers))
