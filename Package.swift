@@ -190,7 +190,7 @@ let modules: [Target] = [
 
   module(
     "Node/Sandbox/Isolation",
-    ["CCallBroker", "CCap", "CHostFiles", "CSeccomp", "CSocketRights", "Codec", "FileTrees", "Linux"]),
+    ["CCallBroker", "CCap", "CHostFiles", "CLinux", "CSeccomp", "CSocketRights", "Codec", "FileTrees", "Linux"]),
   module("Node/Sandbox/Supervisor", ["Async", "Isolation", "Linux"]),
   module("Node/Sandbox/FileTrees", ["CFileTrees", "CHostFiles", "Linux"]),
 
@@ -240,8 +240,8 @@ let modules: [Target] = [
     "Node/Allocations/Runner",
     [
       "Async", "ClientConfig", "Codec", "Cron", "Devices", "DriverManagement", "Drivers", "Isolation", "Lifecycle",
-      "Linux", "Log", "LogForwarding", "Model", "ServerConnection", "Storage", "Supervisor", "Telemetry", "Transfer",
-      "Transport", "Workload",
+      "Linux", "Log", "LogForwarding", "Model", "Net", "ServerConnection", "Storage", "Supervisor", "Telemetry",
+      "Transfer", "Transport", "Workload",
     ]),
 
   module("Node/Network/Netlink", ["CNetlink", "Linux", "Net"]),
@@ -259,9 +259,9 @@ let modules: [Target] = [
   module(
     "Node/Network/Networking",
     [
-      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "HTTP", "Lifecycle", "Linux",
-      "Log", "Model", "Net", "Netlink", "ProxyConfig", "Secrets", "ServerConnection", "Services", "TLS", "Telemetry",
-      "Transport", "Workload",
+      "Async", "CNI", "CNIPlugins", "ClientConfig", "Codec", "ConsulAPI", "Drivers", "HTTP", "Isolation", "Lifecycle",
+      "Linux", "Log", "Model", "Net", "Netlink", "ProxyConfig", "Secrets", "ServerConnection", "Services", "TLS",
+      "Telemetry", "Transport", "Workload",
     ]),
 
   module(
@@ -273,8 +273,8 @@ let modules: [Target] = [
   module(
     "Node/Storage/Volumes",
     [
-      "Async", "ClientConfig", "Codec", "Drivers", "GRPC", "Isolation", "Lifecycle", "Linux", "Log", "Model",
-      "ServerConnection", "Storage", "Supervisor", "Transfer", "Transport", "Workload",
+      "AWS", "Async", "ClientConfig", "Cloud", "Codec", "Drivers", "GRPC", "HTTP", "Isolation", "Lifecycle", "Linux",
+      "Log", "Model", "ServerConnection", "Storage", "Supervisor", "Transfer", "Transport", "Workload",
     ]),
 
   module(
@@ -422,7 +422,7 @@ let testTargets: [Target] = [
   tests("Protocols/GRPCTests", ["GRPC", "Linux", "TestKit"]),
   tests("Protocols/TLSTests", ["TLS"]),
   tests("Protocols/JWTTests", ["BaseEncoding", "Codec", "JWT", "Linux", "TestKit"]),
-  tests("Protocols/HTTPTests", ["CNet", "CZ", "HTTP", "Linux", "Net", "TLS", "TestKit"]),
+  tests("Protocols/HTTPTests", ["Async", "CNet", "CZ", "HTTP", "Linux", "Net", "TLS", "TestKit"]),
   tests("Protocols/TransportTests", ["CNet", "Linux", "Net", "TLS", "TestKit", "Transport"]),
   tests("Protocols/DNSTests", ["DNS"]),
 
@@ -454,8 +454,9 @@ let testTargets: [Target] = [
   tests(
     "Server/ServerTests",
     [
-      "ACL", "Async", "ClusterTrust", "Codec", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft", "Replica",
-      "Scheduler", "Server", "ServerConnection", "State", "Storage", "TLS", "TestJobfiles", "TestKit", "Transport",
+      "ACL", "Async", "ClusterTrust", "Codec", "Digests", "HCL", "JWT", "Jobspec", "Linux", "Log", "Model", "Raft",
+      "Replica", "Scheduler", "Server", "ServerConnection", "State", "Storage", "TLS", "TestJobfiles", "TestKit",
+      "Transport",
     ]),
 
   tests("Node/Sandbox/IsolationTests", ["Isolation", "Linux", "TestKit"]),
@@ -470,7 +471,7 @@ let testTargets: [Target] = [
   tests("Node/Drivers/ImagesTests", ["Codec", "HTTP", "Images", "Linux", "TestKit"]),
   tests(
     "Node/Drivers/DriversTests",
-    ["Codec", "Devices", "Drivers", "Images", "Isolation", "Linux", "Model", "Supervisor", "TestKit"]),
+    ["Codec", "Devices", "Drivers", "Images", "Isolation", "Linux", "Locks", "Model", "Supervisor", "TestKit"]),
   tests(
     "Node/Drivers/DriverManagementTests",
     ["Codec", "Devices", "DriverManagement", "GRPC", "HCL", "Isolation", "Linux", "Model", "TestKit"]),
@@ -479,7 +480,7 @@ let testTargets: [Target] = [
     "Node/Allocations/WorkloadTests",
     ["Codec", "Drivers", "Isolation", "Linux", "Model", "Supervisor", "TestKit", "Workload"]),
   tests("Node/Allocations/LifecycleTests", ["Codec", "DriverValues", "Lifecycle", "Model", "TestJobfiles"]),
-  tests("Node/Allocations/RunnerTests", ["Codec", "Linux", "Model", "Runner", "Storage", "TestKit"]),
+  tests("Node/Allocations/RunnerTests", ["Codec", "Isolation", "Linux", "Model", "Runner", "Storage", "TestKit"]),
   tests(
     "Node/Allocations/TemplatesTests",
     ["Codec", "Linux", "Model", "TemplateEngine", "Templates", "TestKit", "Workload"]),
@@ -519,7 +520,7 @@ let testTargets: [Target] = [
   tests(
     "Node/Host/FingerprintTests",
     ["ClientConfig", "Codec", "Fingerprint", "Linux", "Model", "Net", "TestKit", "Workload"]),
-  tests("Node/Host/ServerConnectionTests", ["Codec", "Model", "ServerConnection"]),
+  tests("Node/Host/ServerConnectionTests", ["Codec", "Log", "Model", "ServerConnection", "Storage", "TestKit"]),
   tests("Node/Host/DoctorTests", ["ClientConfig", "Doctor", "Linux", "TestKit"]),
 
   tests("Integrations/LoginTests", ["BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Login", "Model", "TestKit"]),

@@ -168,13 +168,17 @@ $(call debug_build,,--build-tests)
 SERAI_ORACLE_ALL_CASES=1 $(RUN_TESTS) '^OracleTests[.]'
 endef
 
-long.nomad.about = cni-nomad and jobs-nomad. Nomad is the one in PATH, NOMAD=/path or conda-forge's
+long.nomad.about = cni-nomad, jobs-nomad and nulls-nomad. Nomad is the one in PATH, NOMAD=/path or conda-forge's
 long.nomad.needs = $(long.cni-nomad.needs) $(long.jobs-nomad.needs)
-long.nomad.run = $(long.cni-nomad.run)$(NEWLINE)$(long.jobs-nomad.run)
+long.nomad.run = $(long.cni-nomad.run)$(NEWLINE)$(long.jobs-nomad.run)$(NEWLINE)$(long.nulls-nomad.run)
 
 long.jobs-nomad.about = the same jobs, API requests and commands on Serai and on Nomad
 long.jobs-nomad.needs = packages-integration build-agent $(BENCH_NOMAD)
 long.jobs-nomad.run = Tests/Conformance/Nomad/compare.py $(abspath $(DEBUG_FOLDER))/serai --nomad $(abspath $(BENCH_NOMAD))
+
+long.nulls-nomad.about = no answer has a null where Nomad's has an object or a list
+long.nulls-nomad.needs = $(long.jobs-nomad.needs)
+long.nulls-nomad.run = Tests/Conformance/Nomad/nulls.py $(abspath $(DEBUG_FOLDER))/serai --nomad $(abspath $(BENCH_NOMAD))
 
 long.cni-nomad.about = a bridge job on Nomad with only our CNI plugins
 long.cni-nomad.needs = packages-node $(BENCH_NOMAD)
@@ -274,4 +278,15 @@ long.packages.run = PROGRAMS=$(abspath $(PROGRAMS)) Tests/Hosts/Packages/run.sh 
 
 long.old-libraries.about = the tests of what libraries do, on Debian 11's, with libcurl for GnuTLS and for OpenSSL
 long.old-libraries.needs = integration-tests test-tools $(OLD_LIBRARIES)
-long.old-libraries.run = Tests/Hosts/Packages/old-libraries.sh $(OLD_LIBRARIES) $(TEST_BUNDLE)
+long.old-libraries.run = Tests/Hosts/Packages/other-libraries.sh $(OLD_LIBRARIES) $(TEST_BUNDLE)
+
+# Fetched for each run, because sid changes daily.
+NEW_LIBRARIES := $(BUILD)/debian-sid
+long.new-libraries.about = the same tests as old-libraries, on today's libraries of Debian sid
+long.new-libraries.needs = integration-tests test-tools
+define long.new-libraries.run
+rm -rf $(NEW_LIBRARIES)
+debian/build/fetch.sh $(NEW_LIBRARIES) sid $(ARCH) libsqlite3-0 libseccomp2 libcap2 libnl-3-200 zlib1g libgnutls30t64 \
+  libmicrohttpd12t64 libcurl3t64-gnutls libcurl4t64 libarchive13t64 libnghttp2-14 libyaml-0-2 libcrypt1 openssl
+Tests/Hosts/Packages/other-libraries.sh $(NEW_LIBRARIES)/usr/lib/$(MACHINE)-linux-gnu $(TEST_BUNDLE)
+endef

@@ -37,6 +37,10 @@ bench.calls.about = the twenty most common API calls with 10,000 jobs, beside No
 bench.calls.needs = packages-agents $(BENCH_RELEASE) $(BENCH_NOMAD)
 bench.calls.run = Tests/Benchmarks/calls.py $(BENCH_PROGRAMS) --nomad $(BENCH_NOMAD)
 
+bench.wide.about = every command and route with a small and a large state, beside Nomad
+bench.wide.needs = packages-agents $(BENCH_RELEASE) $(BENCH_NOMAD)
+bench.wide.run = Tests/Benchmarks/wide.py $(BENCH_PROGRAMS) --nomad $(BENCH_NOMAD)
+
 EARLIER ?= $(LAST_RELEASE)
 EARLIER_PROGRAMS := $(BUILD)/released/optimised/$(EARLIER)
 $(EARLIER_PROGRAMS): | packages-agents
@@ -142,6 +146,10 @@ bench.proxy.about = the mesh's proxy beside `consul connect proxy`
 bench.proxy.needs = packages-agents $(BENCH_RELEASE) $(BUILD)/consul
 bench.proxy.run = unshare --net Tests/Benchmarks/proxy.py $(BENCH_PROGRAMS) --consul $(BUILD)/consul/usr/bin/consul
 
+bench.private.about = what a private service adds to a round trip and to an allocation's memory
+bench.private.needs = packages-agents $(BENCH_RELEASE)
+bench.private.run = Tests/Benchmarks/private.py $(BENCH_PROGRAMS)
+
 # --- Containers
 
 bench.docker.about = container starts and memory beside Nomad with Docker
@@ -155,6 +163,12 @@ bench.update.run = Tests/Benchmarks/update.py $(BENCH_PROGRAMS) --nomad $(BENCH_
 bench.neighbours.about = a service's p99 latency beside each kind of hog, and on Nomad with Docker
 bench.neighbours.needs = packages-docker $(BENCH_RELEASE) $(BENCH_NOMAD) $(DOCKERD)
 bench.neighbours.run = Tests/Benchmarks/neighbours.py $(BENCH_PROGRAMS) --nomad $(BENCH_NOMAD) --peers $(DOCKER_PEERS)
+
+bench.neighbours-v2.about = the same in a guest with cgroup v2; its times mean something only with V2_ACCEL=kvm
+bench.neighbours-v2.needs = $(bench.neighbours.needs) $(WHOLE_KERNEL)
+bench.neighbours-v2.run = GUEST_PACKAGES='$(PACKAGES.docker) python3 gcc libc6-dev e2fsprogs' \
+  GUEST_FILES='Tests/Benchmarks $(BENCH_PROGRAMS) $(BENCH_NOMAD) $(DOCKER_PEERS)' \
+  $(IN_GUEST) $(WHOLE_KERNEL) $(HOSTS_FOLDER)/neighbours.log $(bench.neighbours.run) && tail -n 30 $(HOSTS_FOLDER)/neighbours.log
 
 PACKAGES.limits := $(PACKAGES.docker) runsc
 bench.limits.about = what an enforced disk and gVisor add to a start, and that disk's throughput

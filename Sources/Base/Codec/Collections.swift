@@ -27,7 +27,7 @@ extension Optional: FieldValue where Wrapped: FieldValue {
     self = value
   }
   /// As the structural diff compares and shows it.
-  public var tree: FieldTree { self.map(\.tree) ?? .null }
+  public var tree: FieldTree { self?.tree ?? .null }
 }
 
 extension Array: FieldValue where Element: FieldValue {
@@ -43,6 +43,7 @@ extension Array: FieldValue where Element: FieldValue {
     // By index: iterating would copy every element, with all its references.
     let start = writer.count
     for index in indices {
+      if writer.isAbandoned { break }
       writer.separate()
       self[index].write(to: &writer)
       if index == 31 { writer.reserve(start: start, share: 32, of: count) }
@@ -93,8 +94,8 @@ extension Array: FieldValue where Element: FieldValue {
     value.read(from: &reader)
     append(value)
   }
-  /// As the structural diff compares and shows it.
-  public var tree: FieldTree { .list(map(\.tree)) }
+  /// As the structural diff compares and shows it. A key path would be built anew at each call of generic code.
+  public var tree: FieldTree { .list(map { $0.tree }) }
 }
 
 extension Dictionary: FieldValue where Key == String, Value: FieldValue {

@@ -11,6 +11,17 @@ public struct JSONWriter: FieldVisitor, Sendable {
   /// An empty text.
   public init(pretty: Bool = false) { self.pretty = pretty }
 
+  /// A writer that holds `pieceBytes` at most. When there is more, it hands what it holds to `take`, and `bytes()` has only the rest.
+  /// - Parameter take: returns false to abandon the text.
+  public init(pretty: Bool, pieceBytes: Int, take: @escaping @Sendable ([UInt8]) -> Bool) {
+    precondition(pieceBytes > 0, "a piece has no room")
+    self.pretty = pretty
+    text.full.outlet = (pieceBytes, take)
+  }
+
+  /// Whether the text is no longer wanted. Whoever writes a list then stops early. It is final after `bytes()`.
+  public var isAbandoned: Bool { text.full.isAbandoned }
+
   /// What was written.
   public mutating func bytes() -> [UInt8] { text.bytes() }
 
@@ -56,6 +67,11 @@ public struct JSONWriter: FieldVisitor, Sendable {
   public mutating func key(_ name: String) {
     separate()
     write(name)
+    endKey()
+  }
+
+  /// What stands between a key and its value.
+  mutating func endKey() {
     text.append(0x3A)
     if pretty { text.append(0x20) }
   }
@@ -110,7 +126,7 @@ public struct JSONWriter: FieldVisitor, Sendable {
     beginArray()
     let start: Int = count
     var written: Int = 0
-    while let element = next() {
+    while !isAbandoned, let element = next() {
       separate()
       element.write(to: &self)
       written += 1
@@ -152,7 +168,14 @@ public struct JSONWriter: FieldVisitor, Sendable {
     if value.utf8.withContiguousStorageIfAvailable({ write(utf8: $0.span) }) == nil { write(utf8: value.utf8Span.span) }
   }
 
-  private mutating func write(utf8 bytes: Span<UInt8>) {
+  /// A text in quotes. The caller knows that nothing in it needs an escape.
+  mutating func write(plain bytes: borrowing [UInt8]) {
+    text.append(0x22)
+    text.append(bytes.span)
+    text.append(0x22)
+  }
+
+  mutating func write(utf8 bytes: Span<UInt8>) {
     if text.append(shortAndPlain: bytes) { return }
     text.append(0x22)
     escape(bytes)

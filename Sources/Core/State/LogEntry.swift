@@ -75,6 +75,8 @@ public enum LogEntry: Sendable, Equatable {
     case .trustChange, .clusterNaming: 7
     case .nodeDeregistration(let value) where value.revokedUntil != nil: 7
     case .planResult(let plan) where plan.records != nil || plan.templateOrders != nil: JobRecords.logFormat
+    case .jobRegistration(let value) where value.job.needsFormat7: 7
+    case .hostVolumeChange(let value) where value.volume?.usesBackups == true: 7
     default: releasedFormat
     }
   }

@@ -71,7 +71,8 @@ import Testing
         agent, "exec",
         shellJob("exec", type: "batch", script: "echo $$; \(Self.script)", group: Self.volume, task: Self.mounts))
       #expect(exec.words == "2 \(idsOfExec) key /rw /rw/below \(Self.walls)")
-      #expect(exec.events.contains(reason), "\(exec.events)")
+      // With ids of its own it has binds, and misses nothing.
+      #expect(exec.events.contains(reason) == (idsOfExec == "host"), "\(exec.events)")
       #expect(try FileStatus.of(scratch.folder + "/v/box").uid == 0)
 
       let doctor: Outcome = try await scratch.run(
@@ -96,7 +97,7 @@ import Testing
       #expect(named.words == "host 0")
       let job: String = shellJob("kept", type: "batch", script: script, task: "user = \"daemon\"")
       let kept = try await Self.run(agent, "kept", job.replacing("config {", with: "config {\n userns = \"require\""))
-      #expect(kept.words == "own 65534")
+      #expect(kept.words == "own 0")
 
       // No container could start here, so none is placed.
       let node: Outcome = try await agent.serai("node", "status", "-self", "-verbose")

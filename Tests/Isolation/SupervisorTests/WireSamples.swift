@@ -23,13 +23,15 @@ enum WireSamples {
   static var root: Root {
     var usr = ChrootEntry("/usr")
     usr.bind = BindIDs(onlyOwner: nil, groups: [0, 7])
-    usr.overlaidDirectories = ["/usr/j"]
+    usr.writableDirectories = ["/usr/j"]
     usr.snapshots = ["/usr/b": "/s/2", "/usr/a": "/s/1"]
 
     var moved = ChrootEntry("/a", "/b")
     moved.bind = BindIDs(onlyOwner: 5, groups: [5])
     moved.hiddenTargets = ["/b/d"]
-    return Root(taskDirectory: "/t", layersDirectory: "/l", entries: [usr, moved], stagingDirectory: "/g")
+    var root = Root(taskDirectory: "/t", layersDirectory: "/l", entries: [usr, moved])
+    root.stagingDirectory = "/g"
+    return root
   }
 
   static var mounts: [Mount] {
@@ -127,6 +129,7 @@ enum WireSamples {
     standard.capabilities = []
     standard.limits.devices = []
     standard.logsRefusedCalls = true
+    standard.sharesMounts = true
     standard.cgroupOverride = .below("a/b")
 
     var container = plain

@@ -87,6 +87,9 @@ class Terminal:
 
             allocations = api.get(f"job/{job['ID']}/allocations")
             running = [each["TaskGroup"] for each in allocations if (each["DesiredStatus"], each["ClientStatus"]) == ("run", "running")]
+            if not running:
+                continue
+
             goals = [Goal(GROUPS.index(name), running.count(name)) for name in set(running)]
             # The set of running allocations changes while a job is in trouble, so only one of each group is certain.
             if api.get(f"job/{job['ID']}/health")["Status"] != "healthy":
@@ -118,7 +121,7 @@ class Terminal:
     def _launch(self, api: API, command: str, arguments: list[str]) -> subprocess.Popen[str]:
         return subprocess.Popen(
             [self._program, *command.split(), *arguments],
-            env={"NOMAD_ADDR": f"http://{api.address}:{PORT}", "NOMAD_CLI_SHOW_HINTS": "false"},
+            env={"NOMAD_ADDR": f"http://{api.address}:{PORT}", "NOMAD_TOKEN": api.token, "NOMAD_CLI_SHOW_HINTS": "false"},
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
         )
 

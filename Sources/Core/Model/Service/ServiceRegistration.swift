@@ -28,6 +28,10 @@ public struct ServiceRegistration: Record {
   public var modifyIndex: UInt64 = 0
   /// What the job says about it under `meta`.
   public var meta: [String: String] = [:]
+  /// See `OfferedService.hasFault`.
+  public var hasFault: Bool = false
+  /// See `OfferedService.hasLastingFault`.
+  public var hasLastingFault: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -41,16 +45,21 @@ public struct ServiceRegistration: Record {
     v.field(5, "Datacenter", &datacenter)
     v.field(6, "JobID", &jobID)
     v.field(7, "AllocID", &allocID)
-    v.field(8, "Tags", &tags)
+    v.field(8, "Tags", &tags, .emptyCollection)
     v.field(9, "Address", &address)
     v.field(10, "Port", &port)
     v.field(11, "CreateIndex", &createIndex)
     v.field(12, "ModifyIndex", &modifyIndex)
     v.field(13, "Meta", &meta, .omitEmpty)
+    v.field(230, "HasFault", &hasFault, .omitEmpty)
+    v.field(231, "HasLastingFault", &hasLastingFault, .omitEmpty)
   }
 }
 
 extension [ServiceRegistration] {
+  /// The instances that callers are sent to. If none passes, all stay: the cause is then likely to be a shared one, or the check.
+  public var serving: [ServiceRegistration] { contains { !$0.hasFault } ? filter { !$0.hasLastingFault } : self }
+
   /// A few instances, the same for the same key as long as they are there (rendezvous hashing): each draws a number from the
   /// key and its own id, and the highest win, so that one that comes or goes moves no other.
   public func chosen(_ count: Int, by key: String) -> [ServiceRegistration] {
@@ -87,6 +96,10 @@ public struct OfferedService: Record {
   public var modifyIndex: UInt64 = 0
   /// Present for provider `consul`: the service is in the catalog, and not among the registrations of provider `nomad`.
   @Indirect public var catalog: CatalogDetails?
+  /// Only for provider `nomad`: a check fails or its task is down, and no ordered restart explains that.
+  public var hasFault: Bool = false
+  /// It has had a fault for ten seconds, and has not passed since. Callers are sent to an instance without a fault, if there is one.
+  public var hasLastingFault: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -104,6 +117,8 @@ public struct OfferedService: Record {
     v.field(9, "CreateIndex", &createIndex)
     v.field(10, "ModifyIndex", &modifyIndex)
     v.field(85, "Catalog", &_catalog, .omitEmpty)
+    v.field(230, "HasFault", &hasFault, .omitEmpty)
+    v.field(231, "HasLastingFault", &hasLastingFault, .omitEmpty)
   }
 
   /// What stays the same when it changes.
@@ -157,7 +172,7 @@ public struct ServiceRegistrationStub: Record {
   /// Each field once, with the tag of the binary format and the name in JSON.
   public mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "ServiceName", &serviceName)
-    v.field(2, "Tags", &tags)
+    v.field(2, "Tags", &tags, .emptyCollection)
   }
 }
 

@@ -4,6 +4,9 @@ package import State
 
 /// Finds, node by node, the requirements of a group that are not met.
 package struct NodeObstacles {
+  /// By how much a job's priority has to exceed that of its victims.
+  package static let priorityGap: Int = NodePreemption.priorityGap
+
   private let state: StateReader
   private let columns: NodeColumns
   private let job: Job
@@ -55,10 +58,11 @@ package struct NodeObstacles {
   }
 
   /// What a node has for the left side of a constraint; nil if that is a literal.
-  package func observe(constraint text: String, on node: Node) -> (attribute: String, value: String?)? {
+  package func observe(constraint text: String, on node: Node) -> (attribute: String, value: String?, remark: String?)?
+  {
     guard let constraint = requirement.constraints.first(where: { $0.text == text }) else { return nil }
     if case .literal = constraint.left { return nil }
-    return (String(text.prefix { $0 != " " }), constraint.left.value(on: node))
+    return (String(text.prefix { $0 != " " }), constraint.left.value(on: node), constraint.remark(on: node))
   }
 
   /// What a node has free, once `obstacles` has been asked about it.
@@ -74,6 +78,26 @@ package struct NodeObstacles {
       // A core that nobody has is not to be had where its megahertz are taken by others, or reserved.
       let each = columns.nodes[slot].map { CorePower($0.value).megahertzPerCore } ?? 0
       return each > 0 ? min(left, Int64(free.cpu) / each) : left
+    }
+  }
+
+  /// Whether the job may preempt, and one of these nodes could take it but for work whose priority is only a little lower.
+  package func isPriorityTooClose(on slots: [Int], own allocations: [StoredAllocation]) -> Bool {
+    guard let scope = PreemptionSwitch.scope(of: job, state) else { return false }
+
+    var own = PresentAllocations()
+    for allocation in allocations {
+      if let slot = columns.slot(of: allocation.nodeID) {
+        own.insert(allocation.id, slot: slot, group: allocation.groupName)
+      }
+    }
+
+    let aboveAllLower = job.effectivePriority + NodePreemption.priorityGap - 1
+    var preemption = NodePreemption(requirement: requirement, state: state, priority: aboveAllLower, own: own)
+    let use = NodeUse(columns)
+    return slots.contains { slot in
+      let highest = preemption.solve(slot, use: use, stopped: [])?.sacrifice.priorities.first
+      return highest.map { Int($0) > scope.highestVictim } ?? false
     }
   }
 

@@ -34,6 +34,10 @@ package struct AllocationPlan: Sendable {
     allocation.allocatedResources?.tasks[task]?.devices ?? []
   }
 
+  /// Whether the loss of any process fails the task. Its exit status would hide that loss: a shell reports the last command of
+  /// a pipeline.
+  package func failsAtOOMKill(_ task: JobTask) -> Bool { successEnds(task) && !task.survivesOOMKills }
+
   /// The machine of the allocation, no task begun.
   package func machine(maxKillTimeout: Nanoseconds) -> AllocationMachine {
     var machine = AllocationMachine()
@@ -178,6 +182,7 @@ package struct AllocationPlan: Sendable {
     input.memoryMB = Int(held?.memory.memoryMB ?? Int64(task.resources?.memoryMB ?? 0))
     input.memoryMaxMB = max(Int(held?.memory.memoryMaxMB ?? Int64(task.resources?.memoryMaxMB ?? 0)), 0)
     input.ports = ports(visibleTo: task)
+    input.portsOfTasks = portsOfTasks
     input.upstreams = group.services.flatMap(\.upstreams)
     input.meta = job.meta.merging(group.meta) { _, new in new }.merging(task.meta) { _, new in new }
     for key in job.parameterizedJob?.metaOptional ?? [] where input.meta[key] == nil { input.meta[key] = "" }

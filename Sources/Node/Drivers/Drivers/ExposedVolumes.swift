@@ -20,10 +20,13 @@ extension Sandbox {
     let numbers = withheld.map(Capability.number(of:))
     capabilities?.removeAll { numbers.contains(Capability.number(of: $0)) }
     refusesSetuid = true
+    // No call of a strict task may reach the broker, and gVisor's calls cannot.
+    brokersGroupBit = !task.isStrict && root?.image?.runsc == nil
 
     return [
-      "The task cannot make set-user-id files and lacks \(withheld.joined(separator: " and ")), because the host's users "
-        + "can reach \(exposed). If it must, mount that file system nosuid or close a directory above it to them"
+      "The task cannot make set-user-id files or set-group-id files and lacks \(withheld.joined(separator: " and ")), "
+        + "because the host's users can reach \(exposed). "
+        + "If it must, mount that file system nosuid or close a directory above it to them"
     ]
   }
 
@@ -49,6 +52,6 @@ extension Sandbox {
       guard let above = try? FileStatus.of("/" + segments.prefix(count).joined(separator: "/")) else { return false }
       return above.uid == 0 && above.permissions & 0o011 == 0
     }
-    return !isSheltered && MountTable().honoursSetuid(within: path)
+    return !isSheltered && MountTable(isFresh: true).honoursSetuid(within: path)
   }
 }

@@ -8,8 +8,10 @@ internal import Lifecycle
 internal import Linux
 public import Log
 public import Model
+internal import Net
 internal import Runner
 internal import ServerConnection
+internal import Services
 public import Storage
 internal import Supervisor
 public import Transport
@@ -39,12 +41,14 @@ public actor Client {
   private var metadata: NodeMetadataStore?
   var registeredNode = Node()
   private var bootEpoch: UInt32?
+  /// As `followAddresses` last saw them.
+  private var hostAddresses: Set<IPAddress>?
   var runners: [Identifier: AllocationRunner] = [:]
   let runnerAdded: Signal = Signal()
   var features: NodeFeatures?
   var context: RunnerContext?
   var servers: ServerLink?
-  var hostStatistics = HostStatistics()
+  var hostStatistics: HostMeasurement = HostMeasurement()
   var hostMeasurement: HostMeasurement = HostMeasurement()
   let sizes: DirectorySizes = .init()
 
@@ -54,6 +58,8 @@ public actor Client {
   var unexplained: [Identifier: [TaskStatus]] = [:]
   /// The client is ending: no new runner may start tasks, which nobody would stop or watch.
   var isStopping: Bool = false
+  /// Runs `reopen`. It is one of the chores.
+  var reopening: Task<Void, Never>?
   var destroying: Set<Identifier> = []
   /// As the servers last said it.
   var restoredAt: UInt64 = 0
@@ -131,6 +137,7 @@ public actor Client {
       logForwarder: features.logForwarder,
       log: log, hooks: hooks ?? { features.hooks($0) })
     (context.nodeValues, context.drivers) = (NodeValues.all(of: node, region: configuration.region), await drivers.all)
+    context.mayBeCopy = await LastMachine.differs(from: node, in: store)
     (self.servers, self.context) = (servers, context)
     try await restore(context)
     try await features.start(allocations: Set(runners.keys), changed: changed)
@@ -139,10 +146,17 @@ public actor Client {
     // Until the first answer nobody knows how long the servers have waited.
     serversAreReached(false)
     await servers.start()
+    let reopening = Task { await reopen() }
+    self.reopening = reopening
     chores = [
+      reopening,
       Task { [configuration] in await OldSnapshotStores.remove(stateDirectory: configuration.stateDirectory) },
       chore(after: .zero) { await $0.reconcileNetworks() },
       chore(after: .zero) { await $0.collectImages() },
+      chore(after: .zero) {
+        await $0.renewHostStatistics()
+        return HostMeasurement.standingInterval
+      },
       chore(after: .zero) { client in
         await client.context?.initialSync.wait()
         await client.sweepOrphans()
@@ -156,6 +170,7 @@ public actor Client {
       chore(after: runners.isEmpty ? Self.diskInterval : .zero) {
         await $0.refreshDisk()
         await $0.checkVolumes()
+        await $0.followAddresses()
         return Self.diskInterval
       },
       chore(after: Self.fingerprintInterval) {
@@ -211,6 +226,17 @@ public actor Client {
     found.allocatedBytesInUse = await offeredBytesInUse()
     coreMHz = found.processor.frequencyMHz
     return found
+  }
+
+  /// Registers again when the host's addresses have changed, and ends the allocations that are published at an old one.
+  private func followAddresses() async {
+    // Without the list nothing is known to have changed.
+    guard let present = await BlockingPool.node.run({ try? Set(EgressGate.nodeAddresses()) }) else { return }
+
+    // First, so that no replacement is placed at the old address.
+    if let hostAddresses, present != hostAddresses { await refreshNode() }
+    hostAddresses = present
+    for runner in runners.values { await runner.failIfAddressChanged(on: registeredNode, present: present) }
   }
 
   /// Registers again when the disk has much more or much less room than the servers think.

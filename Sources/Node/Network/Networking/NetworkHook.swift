@@ -32,6 +32,7 @@ package final class NetworkHook: AllocationHook {
     let isNew: Bool = network == nil
     network = try await networks.attach(request, mode: block.mode)
     try await networks.limitConnections(of: network, to: context.plan.namespace.trafficLimits)
+    try await networks.preparePrivateServices(of: context.plan, in: network)
     if isNew { context.reportSharedPorts(of: network, to: context.plan.group.tasks.map(\.name)) }
   }
 
@@ -39,7 +40,8 @@ package final class NetworkHook: AllocationHook {
     // `prerun` reports a bad name before any task starts.
     try? interpolateBlock(in: context)
     guard context.plan.group.networks.first?.hasOwnNamespace == true else { return }
-    network = await networks.restore(context.id.description)
+    network = await networks.restore(
+      context.id.description, as: try? context.planner(configuration).request(for: block))
   }
 
   package func postrun(in context: isolated any HookContext) async throws(HookFailure) {

@@ -40,6 +40,8 @@ public struct Plan: Sendable, Equatable {
   private(set) var terminalSize: TerminalSize?
   /// See `Sandbox.directoryAccount`.
   private(set) var directoryAccount: Account?
+  /// See `Sandbox.sharesMounts`.
+  public private(set) var sharesMounts: Bool = false
 
   /// Checks a sandbox and lists its steps.
   ///
@@ -103,6 +105,7 @@ public struct Plan: Sendable, Equatable {
     initTakesCommands = Self.initTakesCommands(in: sandbox)
     directoryAccount = sandbox.directoryAccount
     projectLock = sandbox.projectLock
+    sharesMounts = sandbox.sharesMounts && sandbox.root == nil && sandbox.mounts.allSatisfy(\.isPlainBind)
     isUnconfined = sandbox.seccomp == .unconfined
     // The filters that every child has, and the device rules that its cgroup was made with.
     let hasCommonFilter = sandbox.seccomp == .unconfined || sandbox.seccomp == .standard
@@ -195,7 +198,7 @@ public struct Plan: Sendable, Equatable {
     if sandbox.namespaces.contains(.mount) { steps.append(.mountPropagation(slave: sandbox.root == nil)) }
     guard sandbox.root != nil else { return steps }
     // An image's /proc and /sys depend on its options.
-    if sandbox.image != nil { return steps }
+    if sandbox.image != nil { return steps + [.image(.leaveHostProfiles)] }
     steps.append(.mountProc)
     steps += MaskedPath.all.filter { !$0.inSys }.map { .maskPath($0) }
     steps += MaskedPath.readOnlyInProc.map { .protectPath($0) }
@@ -222,11 +225,13 @@ public struct Plan: Sendable, Equatable {
     // An upper layer costs more than all other mounts together, so an overlay that cannot be written gets none.
     // Unmounting an overlay with an upper layer also syncs the whole disk. Nearly every host has places for the resolver
     // files, so the child adds that layer for them only where one is missing.
-    let placed: [Mount] = sandbox.mounts.filter { !($0.isResolverFile && isNobody && sandbox.userNamespace != nil) }
+    let placed: [Mount] = sandbox.mounts.filter { mount in
+      !((mount.isResolverFile || mount.target.hasSuffix("resolv.conf")) && isNobody && sandbox.userNamespace != nil)
+    }
     steps += root.entries.map { entry in
-      // A mount of the job's below it may need a place that the host's directory does not have.
+      // A mount of the job's below it may need a place that the host's directory does not have, and a template needs a link.
       let isReadOnly =
-        sandbox.cannotWrite(in: entry)
+        sandbox.cannotWrite(in: entry) && entry.renderedTargets.isEmpty
         && !placed.contains { $0.target.hasPrefix(entry.target + "/") }
       return .chrootEntry(
         entry, layers: root.layersDirectory, readOnly: isReadOnly, reader: sandbox.user ?? "root")
@@ -281,18 +286,13 @@ public struct Plan: Sendable, Equatable {
     var steps: [Step] = []
     // Before all of them: a host has little room for compiled filters (net.core.bpf_jit_limit), any task can use it up with
     // filters of its own, and only who is root on the host gets more. What follows are calls that the filter allows.
-    if sandbox.refusesSetuid { steps.append(.setuidLock) }
+    if sandbox.refusesSetuid { steps.append(.setuidLock(isBrokered: sandbox.brokersGroupBit)) }
     let hasOnlyLock: Bool = sandbox.seccomp == .unconfined && sandbox.projectLock != .open
     if sandbox.seccomp == .standard || sandbox.seccomp.isForContainers || hasOnlyLock {
       steps.append(.seccomp(logging: sandbox.logsRefusedCalls))
     }
-    if sandbox.userNamespace != nil {
-      let nodes: [DeviceRule] = sandbox.brokeredDevices
-      if sandbox.allowsRawSockets || !nodes.isEmpty {
-        steps.append(.broker(rawSockets: sandbox.allowsRawSockets, nodes: nodes))
-      }
-      steps.append(.enterUserNamespace(allowsOthers: sandbox.allowsUserNamespaces))
-    }
+    steps += sandbox.brokerSteps
+    if sandbox.userNamespace != nil { steps.append(.enterUserNamespace(allowsOthers: sandbox.allowsUserNamespaces)) }
     let bounding = try sandbox.capabilities.map { names throws(SandboxError) in try Capability.mask(of: names) }
     if let bounding { steps.append(.boundingSet(bounding)) }
     if sandbox.user != nil { steps.append(.identity) }
@@ -354,6 +354,7 @@ public struct Plan: Sendable, Equatable {
   private static func stepsToEnter(_ sandbox: Sandbox, terminal: Bool) throws(SandboxError) -> [Step] {
     var steps: [Step] = [.signals, .cgroup] + Self.hostCgroups(of: sandbox)
     steps.append(.oomScore(sandbox.oomScoreAdjustment ?? 0))
+    if sandbox.image != nil { steps.append(.image(.leaveHostProfiles)) }
     // The user namespace comes with the identity: until then the host's privileges are needed.
     let namespaces = sandbox.networkNamespace == nil ? sandbox.namespaces : sandbox.namespaces.union(.network)
     if !namespaces.isEmpty { steps.append(.joinTask(namespaces, sandbox.userNamespace)) }
@@ -524,7 +525,8 @@ public struct Plan: Sendable, Equatable {
     for entry in root.entries {
       try checkPath("root.entries.source", entry.source)
       for path in entry.snapshots.values { try checkPath("root.entries.snapshots", path) }
-      for path in entry.overlaidDirectories { try checkPath("root.entries.overlaidDirectories", path) }
+      for path in entry.writableDirectories { try checkPath("root.entries.writableDirectories", path) }
+      for path in entry.renderedTargets { try checkTarget("root.entries.renderedTargets", path) }
       for path in entry.hiddenTargets { try checkTarget("root.entries.hiddenTargets", path) }
       try checkTarget("root.entries.target", entry.target)
     }

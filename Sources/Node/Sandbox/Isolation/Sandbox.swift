@@ -63,8 +63,10 @@ public struct Sandbox: Sendable, Equatable {
   public var seccomp: SeccompPolicy = .standard
   /// What is refused besides, whatever the filter.
   public var projectLock: ProjectLock = .open
-  /// Whether chmod(2) refuses the set-user-id bit, whatever the filter. See `SetuidLock`.
+  /// Whether chmod(2) refuses the set-user-id and set-group-id bits, whatever the filter. See `SetuidLock`.
   public var refusesSetuid: Bool = false
+  /// Whether directories get the set-group-id bit in spite of `refusesSetuid`. See `CallBroker`.
+  public var brokersGroupBit: Bool = false
   /// Whether programs of the processor's other ABIs (32-bit ones) may run; else such a call kills them.
   public var allowsForeignABI = false
   /// Whether the kernel's audit log names the refused calls.
@@ -75,6 +77,8 @@ public struct Sandbox: Sendable, Equatable {
   public var limits = CgroupLimits()
   /// Groups of the host's that the task is put in; nil: only its own.
   public var cgroupOverride: CgroupOverride?
+  /// Without a root: what the task mounts reaches the host, although it has a mount namespace. `mounts` stay its own.
+  public var sharesMounts: Bool = false
   /// Resource limits (setrlimit(2)); a value above the supervisor's hard limit is clamped, and a note says so.
   public var resourceLimits: [ResourceLimit] = [ResourceLimit(.core, 0)]
   /// umask(2).
@@ -213,21 +217,16 @@ public struct Root: Sendable, Equatable {
   public var layersDirectory: String
   /// What of the host is laid into it.
   public var entries: [ChrootEntry]
-  /// Another such directory, on the same file system, in which layers may be made before there is a task, to be moved into
-  /// `layersDirectory`; nil: all of them are made for the task.
+  /// Without effect. The records of running tasks may have it.
   public var stagingDirectory: String?
   /// The container image that becomes "/" instead of `taskDirectory`. Its writable layer is made in `layersDirectory`.
   public var image: ImageRoot?
 
   /// A root.
-  public init(
-    taskDirectory: String, layersDirectory: String, entries: [ChrootEntry] = ChrootEntry.defaults,
-    stagingDirectory: String? = nil
-  ) {
+  public init(taskDirectory: String, layersDirectory: String, entries: [ChrootEntry] = ChrootEntry.defaults) {
     self.taskDirectory = taskDirectory
     self.layersDirectory = layersDirectory
     self.entries = entries
-    self.stagingDirectory = stagingDirectory
   }
 
   /// The host's directory that takes what the task writes into the overlay at a path.
@@ -245,8 +244,10 @@ public struct ChrootEntry: Sendable, Equatable, Hashable {
   public var snapshots: [String: String] = [:]
   /// Asks for a read-only bind with these ids. Without them, or where no such bind is possible, it is an overlay.
   public var bind: BindIDs?
-  /// Directories of the host below `source` that get overlays of their own.
-  public var overlaidDirectories: [String] = []
+  /// Directories of the host that get a writable overlay, and belong to the task's user: `source`, or real paths below it.
+  public var writableDirectories: [String] = []
+  /// The job's files below `target` that the agent may replace while the task runs.
+  public var renderedTargets: [String] = []
   /// Directories and files below `target` that appear empty.
   public var hiddenTargets: [String] = []
 
@@ -415,7 +416,10 @@ extension Sandbox {
   /// Whether the task is "nobody", and the job gives it no way to be or do more.
   public var staysNobody: Bool { (user == "nobody" || user == "65534") && gainsNoPrivileges }
   /// Whether an entry is read-only whatever its files' modes are. "nobody" owns nothing in the host's system directories.
-  public func cannotWrite(in entry: ChrootEntry) -> Bool { isRootReadOnly || (entry.isSystemDirectory && staysNobody) }
+  public func cannotWrite(in entry: ChrootEntry) -> Bool {
+    if entry.writableDirectories.contains(entry.source) { return false }
+    return isRootReadOnly || entry.bind != nil || (entry.isSystemDirectory && staysNobody)
+  }
   /// Whether the network namespace is not the host's.
   public var hasOwnNetwork: Bool { networkNamespace != nil || namespaces.contains(.network) }
   /// Whether an isolated task sees the host's processes and is one of the host's users: then its user's processes are kept
@@ -423,4 +427,10 @@ extension Sandbox {
   public var isAmongHostProcesses: Bool {
     root != nil && image == nil && !namespaces.contains(.pid) && userNamespace == nil
   }
+}
+
+extension ResourceLimit {
+  /// The limit on open files of a task that sets none. `LimitNOFILE=infinity` can mean a billion, and MySQL, HAProxy and
+  /// RabbitMQ size tables by their limit or close every number below it.
+  public static func inheritedOpenFiles(ofHardLimit hard: UInt64) -> UInt64 { min(hard, 1 << 20) }
 }

@@ -91,9 +91,10 @@ public final class JobAdmission: Subsystem {
     try requireOwnNames(job, in: state)
     let stored: StoredJob? = state.job(job.key)
     if request.enforceIndex { try enforce(request.jobModifyIndex, on: stored) }
-    guard let current = stored?.spec.value else { return }
+    guard let current = stored?.spec.value else { return setEdition(of: &job, in: state) }
     try checkTransition(from: current, to: job)
     keep(request, from: current, in: &job)
+    setEdition(of: &job, in: state)
     if let problem = job.instanceProblems(limit: configuration.jobMaxCount).first {
       throw ServerError(.invalid, problem)
     }
@@ -138,7 +139,7 @@ public final class JobAdmission: Subsystem {
       ofValidation + job.diskWarnings(in: reader) + job.volumeWarnings(in: reader) + job.outageWarnings(in: reader)
       + (denied.isEmpty || hasConsulClients ? [] : denied)
     job.removeIgnoredIDs()
-    return (job, warnings.oneEachLine)
+    return (job, ProblemList(warnings).all.oneEachLine)
   }
 
   /// The job with its defaults and what servers add to it, and everything that is wrong with it.
@@ -151,7 +152,9 @@ public final class JobAdmission: Subsystem {
     let found = StandaloneChecks.findings(of: job, given: given, driverFindings: configuration.driverFindings)
     // After the validation, which says that this default applies.
     job.addIdentityLifetimes()
-    return (job, found.problems + problems(of: job), found.warnings + warnings(about: job))
+    return (
+      job, ProblemList(found.problems + problems(of: job)).all, ProblemList(found.warnings + warnings(about: job)).all
+    )
   }
 
   /// The job with its defaults and what servers add to it.
@@ -225,7 +228,7 @@ public final class JobAdmission: Subsystem {
     errors += job.unknownTimeZones { configuration.duties.timeZone($0) != nil }
     errors += job.vaultProblems(configuration.identity)
     let state = reader
-    errors += dataLossProblems(of: job, in: state)
+    errors += newVersionProblems(of: job, in: state)
     if let namespace = job.namespace, state.namespace(namespace) == nil {
       errors.append(
         "job: namespace \"\(namespace)\" does not exist: create it with `serai namespace apply \(shellWord(namespace))`"

@@ -43,11 +43,15 @@ final class JobHealthWatch: Sendable {
 
   /// A long queue must not delay the events of the jobs that have changed.
   private static let waitingJobsAtOnce: Int = 100
+  /// Bounds how long an old state and the keys of purged jobs are kept while nobody follows.
+  private static let longestUnfollowedPause: Duration = .seconds(5)
 
   private struct Known {
     let health: JobHealth
     /// The periodic job whose health follows this one's.
     let parent: JobKey?
+    /// The private services that it offers, which the health of their users follows.
+    let offers: Set<String>
   }
 
   private let contents: Mutex<Contents> = Mutex(Contents())
@@ -97,6 +101,8 @@ final class JobHealthWatch: Sendable {
       let took: Duration = await judgeTouchedJobs(beside: core)
       // However large and busy the jobs are, this takes a twentieth of a thread at most.
       guard await sleep(for: max(took * 19, .milliseconds(100))) else { return }
+      // Without a follower it takes a tenth of that. Whoever needs a job's health meanwhile judges the job itself.
+      await core.events.waitForHealthFollower(for: min(took * 180, Self.longestUnfollowedPause))
     }
   }
 
@@ -136,12 +142,20 @@ final class JobHealthWatch: Sendable {
       let key: JobKey = keys[next]
       next += 1
       let new: Known? = state.job(key).map { job in
-        Known(health: JobHealth(of: job, in: state, waits: waits), parent: job.spec.value.parentKey)
+        Known(
+          health: JobHealth(of: job, in: state, waits: waits), parent: job.spec.value.parentKey,
+          offers: job.offeredPrivateNames)
       }
       let old: Known? = contents.withLock { contents in
         if new?.health.dependsOnOthers == true { contents.waiting.insert(key) } else { contents.waiting.remove(key) }
         defer { contents.known[key] = new }
         return contents.known[key]
+      }
+      let changedOffers: Set<String> = (old?.offers ?? []).symmetricDifference(new?.offers ?? [])
+      if !isAll, !changedOffers.isEmpty {
+        keys += state.jobs(inNamespace: key.namespace).filter {
+          !$0.spec.value.usedNames.isDisjoint(with: changedOffers)
+        }.map(\.key)
       }
       guard old?.health != new?.health else { continue }
 

@@ -9,6 +9,12 @@ import Testing
     try NamespaceSpecification.parse(Array(text.utf8), name: "shop", format: nil)
   }
 
+  @Test func aMisspeltRestrictionIsRefused() throws {
+    let error = #expect(throws: CommandFailure.self) { try parse(#"{"Name": "shop", "Isolaton": "strict"}"#) }
+    #expect(error?.description.contains("has no field Isolaton") == true)
+    #expect(try parse(#"{"Name": "shop", "Isolation": "strict", "Unknown": null}"#).written.isolation == "strict")
+  }
+
   private func restricted() throws -> Namespace {
     try parse(
       """
@@ -54,5 +60,14 @@ import Testing
 
     let json = try parse(#"{"Name": "shop", "networkPolicy": null}"#).applied(to: try restricted())
     #expect(json.namespace.networkPolicy == nil && json.namespace.isStrict)
+  }
+
+  @Test func aFileInUTF16IsNotSaidToLackItsName() {
+    let bytes: [UInt8] = [0xFF, 0xFE] + "name = \"shop\"\n".utf8.flatMap { [$0, 0] }
+    let error = #expect(throws: CommandFailure.self) {
+      try NamespaceSpecification.parse(bytes, name: "shop.hcl", format: nil)
+    }
+    let message = error.map { "\($0)" } ?? ""
+    #expect(message.contains("UTF-16") && !message.contains("Missing argument"), "\(message)")
   }
 }

@@ -34,9 +34,9 @@ private struct RuntimeVariables {
     }
   }
 
-  mutating func add(networks: [NetworkResource]) {
+  mutating func add(networks: [NetworkResource], prefix: String = "") {
     for port in networks.flatMap({ $0.reservedPorts + $0.dynamicPorts }) {
-      names.formUnion(Self.perPort.map { JobTask.variableName("\($0)_\(port.label)") })
+      names.formUnion(Self.perPort.map { JobTask.variableName("\($0)_\(prefix)\(port.label)") })
     }
   }
 
@@ -83,22 +83,92 @@ extension JobTask {
   }
 }
 
+extension RuntimeVariables {
+  /// Where an agent's environment may say how to reach the API. A `raw_exec` task inherits that environment.
+  private static let ofAgent: Set<String> = [
+    "NOMAD_ADDR", "NOMAD_CACERT", "NOMAD_CAPATH", "NOMAD_CLIENT_CERT", "NOMAD_CLIENT_KEY", "NOMAD_TLS_SERVER_NAME",
+  ]
+
+  fileprivate func adding(_ group: TaskGroup) -> RuntimeVariables {
+    var variables = self
+    variables.add(meta: group.meta.keys)
+    variables.add(upstreams: group.services.flatMap(\.upstreams))
+    variables.add(networks: group.networks + group.tasks.flatMap { $0.resources?.networks ?? [] })
+    for task in group.tasks { variables.add(networks: task.resources?.networks ?? [], prefix: task.name + "_") }
+    return variables
+  }
+
+  fileprivate func adding(_ task: JobTask) -> RuntimeVariables {
+    var variables = self
+    variables.add(meta: task.meta.keys)
+    return variables
+  }
+
+  /// The references in `texts` that nothing in `task` can define.
+  fileprivate func undefined(in texts: [String], of task: JobTask) -> [String] {
+    // The names that such a template defines are known only on the node.
+    let hasOpenTemplate = task.templates.contains {
+      $0.envvars == true && ($0.sourcePath?.isEmpty == false || $0.embeddedTmpl?.contains("range") == true)
+    }
+    if hasOpenTemplate { return [] }
+
+    func mayBeDefined(_ name: String) -> Bool {
+      JobValidator.defines(task, name) || name.hasPrefix("NOMAD_ENVOY_")
+        || (task.config["port_map"] != nil && name.hasPrefix("NOMAD_PORT_"))
+        || (task.driver == "raw_exec" && Self.ofAgent.contains(name))
+    }
+    return unknown(in: texts).filter { !mayBeDefined($0) }
+  }
+}
+
 extension JobValidator {
-  /// Warns of each `${NOMAD_…}` that nothing defines: it would reach the task as it is written.
+  /// Refuses each `${NOMAD_…}` that can never have a value. The task would take the reference itself for its setting.
+  mutating func rejectUndefinedVariables() {
+    let ofJob = RuntimeVariables(job: job)
+    for group in job.taskGroups {
+      let ofGroup = ofJob.adding(group)
+      within("group", group.name) { validator in
+        // A group's service may name a task, and so use that task's meta.
+        var ofServices = ofGroup
+        for task in group.tasks { ofServices.add(meta: task.meta.keys) }
+        validator.reject(ofServices.unknown(in: group.services.flatMap(Self.texts(of:))), usedBy: "a service")
+
+        for task in group.tasks {
+          validator.within("task", task.name) { $0.rejectUndefined(ofGroup.adding(task), in: task) }
+        }
+      }
+    }
+  }
+
+  private mutating func rejectUndefined(_ variables: RuntimeVariables, in task: JobTask) {
+    for (key, value) in task.env.sorted(by: { $0.key < $1.key }) {
+      within("env") { $0.reject(variables.undefined(in: [value], of: task), usedBy: key) }
+    }
+    let words: [String] = Self.configTexts(of: task).filter { !Self.mayBeScript($0) }
+    reject(variables.undefined(in: words, of: task), usedBy: "config")
+    reject(variables.undefined(in: Self.texts(of: task), of: task), usedBy: "the task")
+  }
+
+  private mutating func reject(_ names: [String], usedBy user: String) {
+    for name in names {
+      fail("\(user) uses ${\(name)}, which never has a value here; check the name, the port label or meta key")
+    }
+  }
+
+  /// A shell may give a value to a variable in its script.
+  private static func mayBeScript(_ text: String) -> Bool { text.contains(where: \.isWhitespace) }
+
+  /// Warns of each unknown `${NOMAD_…}` that may yet get a value: in a script, or in `meta` that several tasks share.
   mutating func warnOfUnknownVariables() {
     let ofJob = RuntimeVariables(job: job)
     warn(of: ofJob.unknown(in: Array(job.meta.values)).filter { !Self.mayBeAPort($0) })
     for group in job.taskGroups {
-      var ofGroup = ofJob
-      ofGroup.add(meta: group.meta.keys)
-      ofGroup.add(upstreams: group.services.flatMap(\.upstreams))
-      ofGroup.add(networks: group.networks + group.tasks.flatMap { $0.resources?.networks ?? [] })
+      let ofGroup = ofJob.adding(group)
       within("group", group.name) { validator in
-        validator.warn(of: ofGroup.unknown(in: Array(group.meta.values) + group.services.flatMap(Self.texts(of:))))
+        validator.warn(of: ofGroup.unknown(in: Array(group.meta.values)))
         for task in group.tasks {
-          var ofTask = ofGroup
-          ofTask.add(meta: task.meta.keys)
-          let unknown = ofTask.unknown(in: Self.texts(of: task)).filter { !Self.defines(task, $0) }
+          let scripts: [String] = Self.configTexts(of: task).filter(Self.mayBeScript)
+          let unknown = ofGroup.adding(task).undefined(in: scripts, of: task)
           validator.within("task", task.name) { $0.warn(of: unknown) }
         }
       }
@@ -116,15 +186,14 @@ extension JobValidator {
     name.split(separator: "_").contains { ["IP", "PORT", "ADDR"].contains($0) }
   }
 
-  private static func defines(_ task: JobTask, _ name: String) -> Bool {
+  fileprivate static func defines(_ task: JobTask, _ name: String) -> Bool {
     task.env[name] != nil || (name.hasPrefix("NOMAD_TOKEN") && task.allIdentities.contains(where: \.env))
       || task.templates.contains { $0.envvars == true && ($0.embeddedTmpl ?? "").contains(name) }
   }
 
-  /// Every text of a task in which `${…}` is replaced.
+  /// The texts of a task in which `${…}` is replaced, apart from `env` and `config`.
   private static func texts(of task: JobTask) -> [String] {
     var all: [String] = [task.user]
-    all += task.env.values
     all += task.meta.values
     all += task.services.flatMap(texts(of:))
     all += task.volumeMounts.compactMap(\.destination)
@@ -134,6 +203,11 @@ extension JobValidator {
       all += artifact.getterOptions.values
       all += artifact.getterHeaders.values
     }
+    return all
+  }
+
+  private static func configTexts(of task: JobTask) -> [String] {
+    var all: [String] = []
     var pending: [JSONValue] = [.object(task.config)]
     while let value = pending.popLast() {
       switch value {

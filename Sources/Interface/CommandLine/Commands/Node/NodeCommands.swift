@@ -55,7 +55,7 @@ func nodeTable(_ nodes: [NodeListStub], _ invocation: Invocation) throws -> Prin
     }
     row += ["\(node.drain)", node.schedulingEligibility.rawValue, node.status.rawValue]
     if invocation.has("allocs") {
-      let allocations: [AllocationListStub] = try invocation.client.get("/v1/node/\(node.id)/allocations")
+      let allocations: [Allocation] = try invocation.client.allocations(onNode: node.id)
       row.append("\(allocations.filter { $0.clientStatus == .running }.count)")
     }
     return row
@@ -77,7 +77,7 @@ let nodeEligibility = Command(
   guard invocation.has("enable") != invocation.has("disable") else {
     throw UsageError("give one of -enable and -disable")
   }
-  let node = try client.node(prefixOrName: try nodeArgument(invocation))
+  let node = try invocation.node(try nodeArgument(invocation), .changing)
   var body = JSONObject()
   body["Eligibility"] = invocation.has("enable") ? "eligible" : "ineligible"
   try client.send("/v1/node/\(node.id)/eligibility", body: body)

@@ -34,10 +34,14 @@ let serviceList = Command(
 
 let serviceInfo = Command(
   path: ["service", "info"], arguments: "<service>", summary: "Show the registrations of a service",
-  flags: readFlags + pageFlags + [filterFlag, verboseFlag], completes: .services
+  flags: readFlags + pageFlags + [
+    filterFlag, verboseFlag, .bool("all", "Also show instances that are left out because they fail."),
+  ], completes: .services
 ) { invocation in
   let name = try invocation.onlyArgument()
-  let (bytes, nextPage) = try invocation.client.page("/v1/service/\(name.pathEncoded)", try invocation.page)
+  var query = try invocation.page
+  if invocation.has("all") { query["all"] = "true" }
+  let (bytes, nextPage) = try invocation.client.page("/v1/service/\(name.pathEncoded)", query)
   let registrations = try JSON.decode([ServiceRegistration].self, from: bytes)
   if try invocation.printedRaw(bytes) { return 0 }
   let terminal = invocation.terminal
@@ -91,7 +95,7 @@ let allocChecks = Command(
   flags: readFlags + [verboseFlag], completes: .allocations
 ) { invocation in
   let client = invocation.client
-  let allocation = try client.allocation(prefix: try invocation.onlyArgument())
+  let allocation = try invocation.allocation(try invocation.onlyArgument(), .reading)
   let bytes = try client.raw("/v1/client/allocation/\(allocation.id)/checks")
   if try invocation.printedRaw(bytes) { return 0 }
   let checks = inOrder(try JSON.decode([String: CheckResult].self, from: bytes))

@@ -33,6 +33,7 @@ package actor NodeFeatures {
   let csi: CSIManager
   let vaults: VaultClusters
   let templates: NodeTemplates
+  let versionImages: VersionImages = .init()
   let diskSync: DiskSync
   let probe: ServiceProbe = ServiceProbe()
   let consul: NodeConsul
@@ -131,6 +132,7 @@ package actor NodeFeatures {
     node.attributes[WorkloadIdentity.nodeAttribute] = "true"
     node.attributes[Namespace.strictAttribute] = "true"
     node.attributes[TrafficLimits.attribute] = "true"
+    node.attributes[PrivateUpstreams.nodeAttribute] = mesh == nil ? nil : "true"
     node.attributes.merge(vaults.attributes) { _, new in new }
     await networks.describe(&node)
     // By these, jobs name their node and datacenter to Consul.

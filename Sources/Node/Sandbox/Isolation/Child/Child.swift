@@ -51,6 +51,8 @@ public struct Child {
   var plan: Plan
   var resources: ChildResources
   let cgroups: any CgroupDriver
+  /// Whether mounts in its namespace reach the host. The plan's mounts must then go through `attachUnseen`.
+  var isPeerOfHost: Bool = false
   /// The task's root once `rootDirectory` is done.
   var root: OpenFile?
   /// The task directory as the host sees it.
@@ -81,7 +83,8 @@ public struct Child {
   var hostAccounts: (passwd: OpenFile?, group: OpenFile?)
   /// What was made before there was a task.
   var prepared: Prepared?
-  let notes = Notes()
+  /// There is no task yet, and nobody to tell anything.
+  var isAhead: Bool = false
   /// "/" is the task's own.
   var isInRoot = false
   /// Copies of bound directories that share mounts with the host, by place inside: they have to be made before the
@@ -95,6 +98,10 @@ public struct Child {
   var hostMounts: [[UInt8]] = []
   /// Overlays of mounts below chroot entries that have an upper layer.
   var writableSubmounts: [OpenFile] = []
+  /// The assembled directories. They stay writable until every mount has its place.
+  var assembled: [OpenFile] = []
+  /// The task's directory without the mounts on it, once a link leads there.
+  var jobFiles: OpenFile?
   /// Writable copies of the binds that are to belong to the task's user, who is known only later.
   var volumesOfUser: [(target: String, volume: OpenFile)] = []
   /// What to execute, once found.
@@ -132,10 +139,7 @@ public struct Child {
 
   /// Sends a record; when the supervisor is gone nobody needs it.
   func send(_ report: Report) {
-    if notes.areKeptBack {
-      notes.isOne = true
-      return
-    }
+    if isAhead { return }
     _ = try? UnixSocket.send(report.encoded, over: reportSocket, blocking: true)
   }
 
@@ -175,7 +179,8 @@ public struct Child {
       try CurrentProcess.unshare(.cgroup)
     case .mountPropagation(let slave):
       try takePropagatedMounts()
-      try MountTree.separate(slave: slave)
+      isPeerOfHost = plan.sharesMounts && canStayPeerOfHost()
+      if !isPeerOfHost { try MountTree.separate(slave: slave) }
       if plan.hasOwnRoot && !plan.hasImage { hostMounts = try Self.hostMountPoints() }
     case .userNamespace(let range):
       if let prepared {
@@ -190,7 +195,8 @@ public struct Child {
         send(Report(isFailure: false, step: .cgroup, errno: error.errno, object: what))
       }
     case .keptOwner(let owner): try makeNamespace(keeping: owner)
-    case .broker(let rawSockets, let nodes): try handCallsToBroker(rawSockets: rawSockets, nodes: nodes)
+    case .broker(let rawSockets, let nodes, let groupBit):
+      try handCallsToBroker(rawSockets: rawSockets, nodes: nodes, groupBit: groupBit)
     case .rootDirectory(let path):
       keepHostAccounts()
       try openRoot(path)
@@ -198,11 +204,12 @@ public struct Child {
     case .chrootEntry(let entry, let layers, let mayBeReadOnly, let reader):
       let readOnly: Bool = mayBeReadOnly && hasPlacesForMounts(entry)
       let isBound: Bool = try addBind(entry)
-      if !isBound, try !usePrepared(entry, layers: layers, readOnly: readOnly, reader: reader) {
-        try addEntry(entry, layers: layers, readOnly: readOnly, reader: reader)
-      }
+      if !isBound { try addEntry(entry, layers: layers, readOnly: readOnly, reader: reader) }
       addSubmounts(of: entry, layers: layers, readOnly: readOnly || isBound, reader: reader)
       try hideDirectories(of: entry, reader: reader)
+      giveWritableDirectories(of: entry, reader: reader)
+      try linkRenderedFiles(of: entry)
+      if isBound { try assemble(entry, reader: reader) }
     case .mountProc: try mountProc()
     case .placeProc(let readOnly):
       try place(proc, at: "/proc")
@@ -219,6 +226,7 @@ public struct Child {
     case .mount(let mount): try addMount(mount)
     case .file(let file): try write(file)
     case .pivot:
+      for mount in assembled { try DetachedMount.set([.readOnly], mountOf: mount.descriptor) }
       try pinAccountFiles()
       try pivot()
     case .hostname(let name):
@@ -260,7 +268,7 @@ public struct Child {
       let keepsProgram: Bool = plan.executesInit || resources.runsFileTool
       let last: Int32 = hasCommandSocket ? InTaskInit.commandsDescriptor : keepsProgram ? 5 : 4
       try CurrentProcess.closeDescriptors(from: UInt32(last) + 1)
-    case .setuidLock: try CurrentProcess.installFilter(SetuidLock.program(), logging: false)
+    case .setuidLock(let isBrokered): try SetuidLock.install(isBrokered: isBrokered, isFileTool: resources.runsFileTool)
     case .seccomp(let logging):
       if let lock = plan.projectLock.program() { try CurrentProcess.installFilter(lock, logging: logging) }
       if isFiltered || plan.isUnconfined { return }

@@ -78,6 +78,8 @@ public enum StepName: UInt8, Sendable, CaseIterable {
   case readOnlyRoot = 37
   /// Landlock.
   case landlock = 38
+  /// Leaving the host's AppArmor profiles.
+  case appArmor = 59
   /// Running a container, or a command in it, under gVisor.
   case runsc = 60
   /// execve(2).
@@ -106,7 +108,7 @@ public enum Step: Sendable, Equatable {
   case enterUserNamespace(allowsOthers: Bool)
   /// With the host id of the task's root.
   case lowPorts(LowPorts, root: UInt32)
-  case broker(rawSockets: Bool, nodes: [DeviceRule])
+  case broker(rawSockets: Bool, nodes: [DeviceRule], groupBit: Bool)
   case loopback
   case unprivilegedPorts
   case rootDirectory(String)
@@ -149,7 +151,7 @@ public enum Step: Sendable, Equatable {
   case descriptors
   case seccomp(logging: Bool)
   /// Unlike `seccomp` it also confines gVisor, which changes the files of volumes for its container.
-  case setuidLock
+  case setuidLock(isBrokered: Bool)
   case execute(Command, useInit: Bool)
   /// Have the task's init execute it instead.
   case passToInit(Command, terminal: Bool)

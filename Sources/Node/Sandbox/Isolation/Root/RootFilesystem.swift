@@ -152,7 +152,6 @@ extension Child {
   func stage(_ mount: borrowing DetachedMount) throws(SystemError) {
     // The mounts lie on top of each other, and nothing can be mounted on a directory that the host has removed. That may
     // happen while a spare child waits, so what it makes ahead has a stack of its own.
-    let isAhead: Bool = notes.areKeptBack
     let stack: String = isAhead ? "\(Templates.ready)/\(Templates.stage)" : Templates.stage
     try mount.attach(to: try FileDescriptor.open("\(resources.templates)/\(stack)", [.path, .directory]))
   }
@@ -512,7 +511,7 @@ extension Child {
         }
       }
       try detached.set(attributes(of: mount), recursive: mount.recursive)
-      try detached.attach(to: target)
+      if isPeerOfHost { try attachUnseen(detached, to: target) } else { try detached.attach(to: target) }
     case .rootPath(let source): try bind(rootPath: source, as: mount)
     case .handedOver:
       guard let number = resources.mounts.first else {

@@ -36,6 +36,8 @@ extension Sandbox: WireValue {
     // An unknown lock counts as the strictest.
     projectLock = ProjectLock(rawValue: list.value(76, projectLock.rawValue, omitting: 0)) ?? .idsAndFlags
     list.flag(170, &refusesSetuid)
+    list.flag(240, &sharesMounts)
+    list.flag(265, &brokersGroupBit)
     list.field(22, &isRootReadOnly)
     list.field(23, &files)
     list.field(24, &sysctls)
@@ -245,8 +247,9 @@ extension ChrootEntry: WireValue {
     list.field(2, &target)
     list.field(keys: 4, values: 5, &snapshots)
     list.field(6, &bind)
-    list.field(7, &overlaidDirectories)
+    list.field(7, &writableDirectories)
     list.field(8, &hiddenTargets)
+    list.field(210, &renderedTargets)
   }
 }
 

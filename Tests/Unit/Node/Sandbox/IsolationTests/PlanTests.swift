@@ -12,6 +12,22 @@ import Testing
     return sandbox
   }
 
+  @Test func onlyContainersAndTheirCommandsLeaveTheHostsProfiles() throws {
+    #expect(try !Plan(sandbox).steps.contains(.image(.leaveHostProfiles)))
+
+    var container: Sandbox = sandbox
+    container.root?.entries = []
+    container.root?.image = ImageRoot(layers: ["/layer"])
+    let command = try Plan(running: Command("/bin/sh"), in: container, user: nil, terminal: false)
+    #expect(try Plan(container).beginning.steps.contains(.image(.leaveHostProfiles)))
+    #expect(command.steps.map(\.name).prefix { $0 != .joinTask }.contains(.appArmor))
+  }
+
+  @Test func tasksInheritNoMoreThanAMillionOpenFiles() {
+    #expect(ResourceLimit.inheritedOpenFiles(ofHardLimit: 1_073_741_816) == 1_048_576)
+    #expect(ResourceLimit.inheritedOpenFiles(ofHardLimit: 4096) == 4096)
+  }
+
   @Test func theOrderIsTheOneThatProtects() throws {
     let names = try Plan(sandbox).steps.map(\.name)
     func position(_ name: StepName) throws -> Int { try #require(names.firstIndex(of: name), "\(name)") }
@@ -106,6 +122,19 @@ import Testing
     let separate = try #require(plan.steps.firstIndex(of: .mountPropagation(slave: true)))
     #expect(try separate < #require(plan.steps.firstIndex(of: .mount(sandbox.mounts[0]))))
     #expect(plan.steps.allSatisfy { $0.name != .pivot })
+  }
+
+  @Test func onlyATaskWithoutARootStaysAPeerOfTheHost() throws {
+    var onHost = Sandbox.unconfined(Command("/bin/true"))
+    onHost.namespaces = [.mount]
+    onHost.mounts = [.bind("/srv/resolv.conf", at: "/etc/resolv.conf")]
+    #expect(try !Plan(onHost).sharesMounts)
+    onHost.sharesMounts = true
+    #expect(try Plan(onHost).sharesMounts)
+
+    var isolated = sandbox
+    isolated.sharesMounts = true
+    #expect(try !Plan(isolated).sharesMounts)
   }
 
   @Test func onlyTasksWithHostIDsShareMountsWithTheHost() throws {
