@@ -159,7 +159,7 @@ let modules: [Target] = [
   module("Core/Reconciler", ["Codec", "Model", "State"]),
   module("Core/Scheduler", ["Codec", "Model", "Reconciler", "RegularExpression", "State"]),
   module("Core/PlanValidation", ["Codec", "Model", "State"]),
-  module("Core/Explain", ["Codec", "Model", "Scheduler", "State"]),
+  module("Core/Explain", ["Codec", "Model", "Reconciler", "Scheduler", "State"]),
   module("Core/Autoscaler", ["Codec", "Explain", "HCL", "Model", "Scheduler", "State"]),
   module("Core/Notifier", ["Codec"]),
   module(

@@ -45,6 +45,11 @@ extension Replica {
     var plan = whole
     let records = plan.records.take().map { (JobKey(plan.namespace, plan.jobID), $0) }
     let orders = plan.templateOrders.take()
+    for (position, placement) in plan.placements.enumerated() {
+      for event in (placement.rescheduleTracker?.events ?? []).indices {
+        plan.placements[position].rescheduleTracker?.events[event].crashedRun = nil
+      }
+    }
 
     let entry = LogEntry.planResult(plan)
     if let failure = formatFailure(entry) ?? append(entry, unlogged: records, token: token, at: instant) { return failure }

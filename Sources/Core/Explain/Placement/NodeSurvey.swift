@@ -98,9 +98,9 @@ struct NodeSurvey {
   }
 
   /// Whether only the gap that preemption needs between priorities keeps the group from a full node.
-  func isPriorityTooClose(own allocations: [StoredAllocation]) -> Bool {
+  var isPriorityTooClose: Bool {
     let full = slotsOfSet.filter { $0.key.allSatisfy { [.resource, .device, .port].contains(words($0).kind) } }
-    return obstacles.isPriorityTooClose(on: full.values.joined().filter(columns.isCandidate), own: allocations)
+    return obstacles.isPriorityTooClose(on: full.values.joined().filter(columns.isCandidate))
   }
 
   private func words(_ number: Int) -> RequirementWords { RequirementWords(unmet[number], of: job, obstacles) }

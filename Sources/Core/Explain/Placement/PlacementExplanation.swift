@@ -169,7 +169,7 @@ public struct PlacementExplanation {
     let farthest: NodeSurvey.Distance = job.runsOnEveryNode && !runsNowhere ? .full : .infeasible
     group.reasons = words.sentences(
       for: reasons, of: spec.name, nodes: survey.sentences(upTo: farthest, showsNodes: showsNodes))
-    if first.code == .resources, survey.isPriorityTooClose(own: allocations) {
+    if first.code == .resources, survey.isPriorityTooClose {
       group.reasons.append(
         "work of a lower priority holds the capacity, but that priority is too close to the job's own: "
           + "preemption needs a difference of \(NodeObstacles.priorityGap)")

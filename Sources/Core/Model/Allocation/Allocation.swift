@@ -253,6 +253,8 @@ public struct RescheduleEvent: Record {
   public var prevNodeID: Identifier = .none
   /// How long the replacement was delayed, in nanoseconds.
   public var delay: Nanoseconds = .zero
+  /// How long the failed task's last run lasted, if the run before it had failed too.
+  public var crashedRun: Nanoseconds?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -263,6 +265,7 @@ public struct RescheduleEvent: Record {
     v.field(2, "PrevAllocID", &prevAllocID)
     v.field(3, "PrevNodeID", &prevNodeID)
     v.field(4, "Delay", &delay)
+    v.field(180, "CrashedRun", &crashedRun)
   }
 }
 

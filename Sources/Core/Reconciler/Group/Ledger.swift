@@ -227,7 +227,10 @@ package struct Ledger: Sendable {
     return work.allSatisfy { self[$0] == 0 }
   }
 
-  package func isSame(as other: Ledger) -> Bool {
-    counts == other.counts && summaries.elementsEqual(other.summaries) { $0 == $1 }
+  /// The instances on which two ledgers disagree, each with the marks that only one of them has.
+  package func differences(from other: Ledger) -> [String] {
+    let places = Set(summaries.map(\.key) + other.summaries.map(\.key)).filter { self[$0] != other[$0] }
+    return places.sorted().map { place in "\(place): \(Mark.allCases.filter { self[place][$0] != other[place][$0] })" }
   }
+
 }

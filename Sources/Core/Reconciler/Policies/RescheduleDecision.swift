@@ -40,6 +40,7 @@ struct RescheduleHistory {
     event.prevAllocID = allocation.id
     event.prevNodeID = allocation.nodeID
     event.delay = delay
+    event.crashedRun = allocation.job.value.isLongRunning ? allocation.taskStates.values.compactMap(\.crashedRun).max() : nil
     return .now(event)
   }
 
@@ -90,5 +91,15 @@ extension StoredAllocation {
     guard let policy = group?.reschedulePolicy ?? spec.reschedule else { return true }
     return RescheduleHistory(policy: policy, events: rescheduleTracker?.events ?? [], failedAt: failureTime)
       .hasAttemptsLeft
+  }
+}
+
+extension TaskState {
+  fileprivate var crashedRun: Nanoseconds? {
+    guard failed, events.last(where: { $0.type == .restarting })?.isRestartAfterFailure == true,
+      let end = events.lastIndex(where: { $0.type == .terminated }),
+      let start = events[..<end].last(where: { $0.type == .started })
+    else { return nil }
+    return Timestamp(nanoseconds: events[end].time) - Timestamp(nanoseconds: start.time)
   }
 }

@@ -82,16 +82,10 @@ package struct NodeObstacles {
   }
 
   /// Whether the job may preempt, and one of these nodes could take it but for work whose priority is only a little lower.
-  package func isPriorityTooClose(on slots: [Int], own allocations: [StoredAllocation]) -> Bool {
+  package func isPriorityTooClose(on slots: [Int]) -> Bool {
     guard let scope = PreemptionSwitch.scope(of: job, state) else { return false }
 
-    var own = PresentAllocations()
-    for allocation in allocations {
-      if let slot = columns.slot(of: allocation.nodeID) {
-        own.insert(allocation.id, slot: slot, group: allocation.groupName)
-      }
-    }
-
+    let own = PresentAllocations(of: JobKey(job.namespace ?? "default", job.id), state)
     let aboveAllLower = job.effectivePriority + NodePreemption.priorityGap - 1
     var preemption = NodePreemption(requirement: requirement, state: state, priority: aboveAllLower, own: own)
     let use = NodeUse(columns)

@@ -46,7 +46,8 @@ struct Ledgers: Sendable {
         continue
       }
       ledger.update(known.places[group.name] ?? [], nodes: known.nodes, in: own.instances, goal)
-      assert(own.instances.count > Self.mostInstancesChecked || ledger.isSame(as: Ledger(of: own.instances, goal)))
+      var stale: [String] { ledger.differences(from: Ledger(of: own.instances, goal)) }
+      assert(own.instances.count > Self.mostInstancesChecked || stale.isEmpty, "the ledger of \(key) is stale: \(stale)")
       entry.ledgers[group.name] = ledger
     }
 

@@ -7,9 +7,11 @@ extension AllocationMachine {
   /// The tasks that run again after two failures in a row, each with how much longer it must run to count as recovered.
   /// - Parameter events: how the allocation's predecessors were replaced. They count for the first run of a main task.
   package func unsettledTasks(at now: Timestamp, rescheduled events: [RescheduleEvent] = []) -> [String: Nanoseconds] {
-    let predecessor: Nanoseconds? = zip(events, events.dropFirst()).suffix(1).first.map {
+    let lifetime: Nanoseconds? = zip(events, events.dropFirst()).suffix(1).first.map {
       Timestamp(nanoseconds: $1.rescheduleTime) - Timestamp(nanoseconds: $0.rescheduleTime) - $1.delay
     }
+    let predecessor: Nanoseconds? = events.last?.crashedRun ?? lifetime
+
     return members.compactMapValues { member in
       let state: TaskState = member.machine.state
       let isFirstRun: Bool = member.stage == .main && state.restarts == 0

@@ -51,7 +51,7 @@ extension StoredAllocation {
 
   /// Whether it passes its checks, and has not been told to stop or restart.
   func isServing(in state: StateReader) -> Bool {
-    guard passesChecks(in: state), !isStandby, !hasTemplateTurn, let main = taskStates[SimulatedProcess.mainTask] else {
+    guard passesChecks(in: state), !isStandby, !hasTemplateTurn, !hasRestartGrant, let main = taskStates[SimulatedProcess.mainTask] else {
       return false
     }
 

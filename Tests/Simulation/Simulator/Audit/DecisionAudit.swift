@@ -37,6 +37,9 @@ struct DecisionAudit {
       judgeTurns(plan.templateOrders?.orders ?? [], before, after, &findings)
       judgeSuccesses(plan.deploymentUpdates, after, &findings)
     case .templateOrders(let payload): judgeTurns(payload.orders, before, after, &findings)
+    case .allocationTransitions(let payload) where payload.grantsRestart == true:
+      let granted = payload.allocations.compactMap { before.allocation($0)?.value }
+      judgeStops(granted.filter { $0.isServing(in: before) && !$0.isExtraCanary }, before, after, &findings)
     case .jobScaling(let scaling): noteScaling(of: JobKey(scaling.namespace, scaling.jobID), before, after)
     case .deploymentStatusUpdates(let payload):
       judgeSuccesses(payload.updates, after, &findings)
@@ -168,7 +171,13 @@ struct DecisionAudit {
 
     switch change.stopReason {
     case .jobStopped, .jobReplaced: return isJobOver ? .jobStopped : nil
-    case .groupRemoved, .countReduced: return old.nameIndex >= count ? .scaledAway : nil
+    case .groupRemoved, .countReduced:
+      // Which instances a lower count removes is policy, as long as it keeps as many as it can of those that serve.
+      let serving = state.allocations(ofJob: old.jobKey).map(\.value).filter { other in
+        other.groupName == old.groupName && other.isServing(in: state) && !other.isExtraCanary
+          && !plan.changes.contains { $0.id == other.id && $0.stopReason == .countReduced }
+      }
+      return old.nameIndex >= count || Set(serving.map(\.nameIndex)).count >= count ? .scaledAway : nil
     default: return old.isForcedToMove ? .forcedMove : nil
     }
   }

@@ -149,11 +149,11 @@ struct Commands {
   }
 
   /// As after missed heartbeats.
-  func markDown(_ node: Identifier) -> LogEntry {
+  func markDown(_ node: Identifier, as status: NodeStatus = .down) -> LogEntry {
     var payload = NodeStatusUpdate()
     payload.updates = [NodeStatusChange()]
     payload.updates[0].node = node
-    payload.updates[0].status = .down
+    payload.updates[0].status = status
     payload.evaluations = evaluationsOfJobs(on: node)
     return .nodeStatusUpdate(payload)
   }

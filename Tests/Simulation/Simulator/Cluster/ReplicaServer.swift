@@ -111,6 +111,8 @@ final class ReplicaServer: SimulatedServer {
     return replica.beat(node, at: last)
   }
 
+  func hear(of servers: [AutopilotServer]) { replica.setLogFormats(of: servers) }
+
   func collectGarbage() { replica.forceGarbageCollection() }
 
   func bootstrap(_ membership: Membership, at moment: Moment) -> Result<Void, Refusal> {

@@ -148,6 +148,7 @@ final class CombinedWorkload: Workload {
 
   private func watch(until endOfFaults: Milliseconds) {
     recordView()
+    upgradeServers()
 
     let calm: Milliseconds = now - endOfFaults
     if calm >= Self.settlingTime.lowerBound, now.isMultiple(of: 1_000) {
@@ -159,6 +160,15 @@ final class CombinedWorkload: Workload {
       }
     }
     after(Self.viewInterval) { self.watch(until: endOfFaults) }
+  }
+
+  /// Until the others are known to read the records, a leader keeps them in memory and each new leader adopts all jobs. In a
+  /// third of the runs with several servers that ends at the start, and in a third in the middle, with one more adoption.
+  private func upgradeServers() {
+    guard let time = [0, scenario.end / 2, nil][Int(simulator.plan.seed % 3)], now >= time else { return }
+
+    let servers = simulator.hosts.map { AutopilotServer(id: $0.id, name: "", address: "", state: .alive, mayJoin: true) }
+    leader?.server.hear(of: servers)
   }
 
   private func watch(_ simulatedOperator: SimulatedOperator) {

@@ -11,6 +11,7 @@ extension SmallCluster {
   var fingerprint: Int {
     var hasher = Hasher()
     hasher.combine(submissions)
+    hasher.combine(values)
     if let rollout = records?.rollout {
       hasher.combine([rollout.target, rollout.proven])
       hasher.combine([Int64(rollout.reached), timeLeft(until: rollout.progressBy), timeLeft(until: rollout.nextStepAt)])
@@ -81,6 +82,9 @@ extension SmallCluster {
       hasher.combine(allocation.desiredDescription)
       hasher.combine(allocation.rescheduleTracker?.events.count)
       hasher.combine(allocation.condition.preparation)
+      hasher.combine(allocation.taskStates[SimulatedProcess.mainTask]?.state)
+      hasher.combine([rendered[allocation.id], allocation.condition.templates?.waiting.first?.mark])
+      hasher.combine([allocation.condition.templates?.phase.rawValue, allocation.templateOrder?.verdict.rawValue])
 
       let isSick = allocation.condition.checks.first?.status == .critical
       let flags: [Bool?] = [
@@ -88,6 +92,7 @@ extension SmallCluster {
         allocation.desiredTransition.migrate, allocation.desiredTransition.prepare,
         allocation.isStandby, allocation.awaitsPredecessor, allocation.nextAllocation.isNone,
         allocation.condition.unsettledTasks.isEmpty, isSick, isSick && allocation.modifyTime < now,
+        sick.contains(allocation.id), allocation.hasRestartGrant, allocation.hasTemplateTurn,
       ]
       hasher.combine(flags)
     }

@@ -21,6 +21,11 @@ struct SmallCluster {
 
   /// How many versions have been submitted.
   var submissions: Int = 0
+  /// For each value that the template's variable has had, whether a task works with it. Its position is its mark.
+  var values: [Bool] = [true]
+  /// The value that each allocation runs with, and those that fail their check whatever they get.
+  var rendered: [Identifier: Int] = [:]
+  var sick: Set<Identifier> = []
   /// What the last event has broken.
   var violations: [Violation] = []
 

@@ -1,6 +1,7 @@
 import Codec
 import Model
 import Promises
+import Scheduler
 import State
 
 /// One step of a small history. An event with a node hits the oldest allocation that serves there.
@@ -14,6 +15,9 @@ enum SmallEvent {
   case waitUnderNewLeader
   case promote, failDeployment
   case scale(by: Int)
+  case setValue(works: Bool)
+  /// `job restart` asks for an allocation.
+  case restart(node: Int)
   case crash(node: Int)
   /// The task crashes twice, is restarted, and serves again.
   case recover(node: Int)
@@ -43,6 +47,10 @@ extension SmallCluster {
       events.append(.scale(by: count > 1 && count >= setup.nodes.count ? -1 : 1))
     }
 
+    if [.templates, .systemTemplates].contains(setup.policy), values.count <= SmallSetup.mostValues {
+      events += [.setValue(works: true), .setValue(works: false)]
+    }
+
     // Of nodes that are alike, one stands for all.
     let kinds = nodeFingerprints
     for (number, id) in setup.nodes.map(\.id).enumerated() where kinds.firstIndex(of: kinds[number]) == number {
@@ -50,6 +58,7 @@ extension SmallCluster {
 
       if target(on: number) != nil {
         events += [.crash(node: number), .recover(node: number), .fallSick(node: number)]
+        if setup.policy == .restart { events.append(.restart(node: number)) }
       }
       let isOpen = node.status == .ready && node.schedulingEligibility == .eligible
       events.append(isOpen ? .drain(node: number) : .reopen(node: number))
@@ -82,16 +91,31 @@ extension SmallCluster {
       changeLeader()
       play(.wait)
     case .scale(let change): command { [count] in $0.scale(Self.key.id, to: count + change) }
+    case .setValue(let works):
+      values.append(works)
+      for allocation in allocations where nextStep(of: allocation) == .asked { report(.asked, of: allocation) }
+    case .restart(let node): askForRestart(of: target(on: node))
     case .crash(let node): report(.failed, of: target(on: node))
     case .recover(let node): report(.recovered, of: target(on: node))
     case .fallSick(let node): report(.sick, of: target(on: node))
     case .drain(let node): command { $0.drain(ids[node], deadline: .hours(1)) }
-    case .lose(let node): command { $0.markDown(ids[node]) }
+    case .lose(let node):
+      let isAwaited = setup.policy == .disconnect && allocations.contains { $0.nodeID == ids[node] && !$0.isTerminal }
+      command { $0.markDown(ids[node], as: isAwaited ? .disconnected : .down) }
     case .purge(let node): command { $0.purge(ids[node]) }
     case .reopen(let node) where state.reader.node(ids[node])?.value.status != .ready:
       command { $0.markReady(ids[node]) }
     case .reopen(let node): command { $0.endDrain(ids[node]) ?? $0.setEligible(ids[node], true) }
     }
+  }
+
+  private mutating func askForRestart(of allocation: StoredAllocation?) {
+    guard let job, let allocation else { return }
+
+    var grant = AllocationTransitions()
+    grant.allocations = RestartStep(of: job, among: [allocation.id], size: 1, state.reader).batch
+    grant.grantsRestart = true
+    command { [grant] _ in grant.allocations.isEmpty ? nil : .allocationTransitions(grant) }
   }
 
   private mutating func wait() {
@@ -122,7 +146,7 @@ extension SmallCluster {
     guard let job = job?.spec.value else { return }
 
     let all = allocations.filter { !$0.isStandby && !$0.isExtraCanary }
-    let live = all.filter { !$0.isTerminal }
+    let live = all.filter { !$0.isTerminal && $0.clientStatus != .unknown }
     let serving = live.filter { $0.passesChecks(in: state.reader) }
     let open = state.reader.nodes.map(\.value.value).filter {
       $0.status == .ready && $0.schedulingEligibility == .eligible
@@ -132,7 +156,7 @@ extension SmallCluster {
       job.type == .service
       ? rightCounts.contains(Set(serving.map(\.nameIndex)).count)
       : Set(serving.map(\.nodeID)).isSuperset(of: open.map(\.id))
-    let isDone = isComplete && live.allSatisfy { $0.job.value.version == job.version }
+    let isDone = isComplete && live.allSatisfy { $0.job.value.version == job.version && !lacksNewestValue($0) }
     guard !isDone || deployment?.isActive == true, let health else { return }
 
     let text = "\(serving.count) serve, and the job is \(health.status.rawValue): \(health.reason)"

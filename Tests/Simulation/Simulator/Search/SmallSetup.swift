@@ -5,11 +5,14 @@ import State
 
 /// What all histories of one search have in common: the nodes, and the versions that can be submitted.
 package final class SmallSetup: CustomStringConvertible {
-  /// The job's type and its `update` block.
-  package enum Policy: String, CaseIterable, Sendable { case rolling, canary, autoRevert, system, systemCanary }
+  /// The job's type, its `update` block, and a feature that brings further events.
+  package enum Policy: String, CaseIterable, Sendable {
+    case rolling, canary, autoRevert, system, systemCanary, templates, systemTemplates, disconnect, restart
+  }
 
   package static let mostNodes: Int = 3
   static let mostVersions: Int = 3
+  static let mostValues: Int = 2
   static let flaws: [GroupShape.Flaw] = [.sound, .crashes, .failsCheck]
 
   let policy: Policy
@@ -25,9 +28,11 @@ package final class SmallSetup: CustomStringConvertible {
 
     var shape = JobShape()
     shape.id = SmallCluster.key.id
-    shape.kind = policy == .system || policy == .systemCanary ? .system : .service
+    shape.kind = [.system, .systemCanary, .systemTemplates].contains(policy) ? .system : .service
     shape.hasCanary = policy == .canary || policy == .systemCanary
     shape.autoReverts = policy == .autoRevert
+    shape.hasTemplate = policy == .templates || policy == .systemTemplates
+    shape.disconnect = policy == .disconnect ? .replace : .lose
     shape.groups = [GroupShape()]
     if shape.kind == .service { shape.groups[0].count = count }
 

@@ -82,7 +82,7 @@ import Testing
     if !hasFailed { try web.report(old[1]) }
     web.cluster.now = web.cluster.now + .minutes(1)
     try web.settle()
-    try web.continueDrain()
+    try web.evaluate()
     #expect(web.standbys.map(\.previousAllocation) == [old[0].id])
   }
 
@@ -189,18 +189,12 @@ import Testing
   {
     var web = try ServingCluster(ServingCluster.job("a", type: type, count: 3))
     let all = web.live
-    func decide() throws -> [TemplateOrder.Verdict] {
-      var entry = TemplateOrders()
-      TemplateTurns.ofGroups(of: all[0].jobKey, in: web.cluster.reader).first?.decide(into: &entry)
-      try web.cluster.apply(.templateOrders(entry))
-      return entry.orders.map(\.verdict)
-    }
 
     var asking = TemplateStatus()
     asking.waiting = [SourceChange(template: "t", source: "s", mark: 1)]
     asking.request = 1
     try web.report(all[0], passes: !facts.wasDown) { $0.condition?.templates = asking }
-    #expect(try decide() == [.take])
+    #expect(try web.orderTemplates() == [.take])
 
     var broken = TemplateStatus()
     broken.phase = .broken
@@ -211,7 +205,7 @@ import Testing
 
     // A service's sick instance still uses the budget.
     let unhalted: [TemplateOrder.Verdict] = type == .system ? [.take] : []
-    #expect(try decide() == (facts.wasDown && facts.othersServe ? unhalted : [.halt, .halt]))
+    #expect(try web.orderTemplates() == (facts.wasDown && facts.othersServe ? unhalted : [.halt, .halt]))
   }
 
   @Test func aForcedRescheduleEndsTheDelayOfASystemAllocation() throws {
@@ -338,7 +332,7 @@ import Testing
     #expect(web.cluster.deployment("web")?.status == .successful)
   }
 
-  @Test(arguments: [true, false]) func aSystemUpdateLeavesOutOnlyANodeThatIsDownAsItBegins(recovers: Bool) throws {
+  @Test(arguments: [true, false]) func aSystemUpdateLeavesOutTheNodesThatHaveFailedByThemselves(recovers: Bool) throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system))
     let old = web.live
     try web.report(old[0], passes: false)
@@ -347,8 +341,8 @@ import Testing
     try web.report(old[0], passes: recovers)
     try web.report(old[1], passes: false)
     try web.evaluate()
-    #expect(web.stored?.rollouts["web"]?.leftOutNodes == (recovers ? [] : [old[0].nodeID]))
-    #expect(web.cluster.deployment("web")?.taskGroups["web"]?.desiredTotal == (recovers ? 3 : 2))
+    #expect(Set(web.instances.filter { $0.standing == .fallen }.map(\.holder)) == Set(old[(recovers ? 1 : 0)...1].map(\.id)))
+    #expect(web.cluster.deployment("web")?.taskGroups["web"]?.desiredTotal == (recovers ? 2 : 1))
   }
 
   @Test func aNodeThatFailsWithTheNewVersionHoldsASystemUpdate() throws {

@@ -22,12 +22,12 @@ import Testing
     return try cluster.work(on: evaluation)
   }
 
-  @Test mutating func onlyTheNewNodeIsExaminedAndOthersKeepWaiting() throws {
+  @Test mutating func aFullNodeKeepsWaitingWhileAnotherGetsTheJob() throws {
     try cluster.addNodes(3)
     try cluster.run(Jobfile(type: "system", group: "update { max_parallel = 1 }"))
 
-    #expect(try join(10, cpu: 1).coversWholeJob)
-    #expect(try !join(11).coversWholeJob)
+    #expect(try join(10, cpu: 1).plan.placements.isEmpty)
+    #expect(try join(11).plan.placements.count == 1)
     #expect(cluster.running("a").count == 4 && cluster.deployment("a")?.taskGroups["web"]?.desiredTotal == 4)
     #expect(cluster.reader.blockedEvaluations(ofJob: key).count == 1 && cluster.reader.job(key)?.queued == ["web": 1])
   }
@@ -35,7 +35,7 @@ import Testing
   @Test mutating func aRuleAcrossNodesLooksAtAll() throws {
     try cluster.addNodes(1)
     try cluster.run(Jobfile(type: "system", job: "constraint { distinct_property = \"${node.datacenter}\" }"))
-    #expect(try join(10).coversWholeJob && cluster.running("a").count == 1)
+    #expect(try join(10).plan.placements.isEmpty && cluster.running("a").count == 1)
   }
 
   @Test mutating func aFailedDeploymentDoesNotKeepTheJobOffTheNode() throws {

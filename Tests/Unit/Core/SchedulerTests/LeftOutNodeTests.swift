@@ -99,16 +99,13 @@ import Testing
     try deploy("a", in: &web, hasEnded: false) { _ in true }
     try web.evaluate()
 
-    let turns = try #require(TemplateTurns.ofGroups(of: JobKey("default", "web"), in: web.cluster.reader).first)
-    var entry = TemplateOrders()
-    turns.decide(into: &entry)
-    #expect(entry.orders.isEmpty)
-    #expect(turns.progress?.text.contains("if the fault is its node's, drain") == true)
+    #expect(web.live.allSatisfy { !$0.hasTemplateTurn })
+    let progress = TemplateRollouts.progress(inGroup: "web", of: JobKey("default", "web"), web.live, web.cluster.reader)
+    #expect(progress?.text.contains("if the fault is its node's, drain") == true)
 
     try web.beginDrain(broken)
     for allocation in web.live where allocation.nodeID == broken { try web.cluster.report(allocation.id, .failed) }
-    TemplateTurns.ofGroups(of: JobKey("default", "web"), in: web.cluster.reader).first?.decide(into: &entry)
-    #expect(entry.orders.map(\.verdict) == [.take])
+    #expect(try web.orderTemplates() == [.take])
   }
 
   @Test(arguments: [true, false]) func badVersionsTakeOnlyOneNode(hasEnded: Bool) throws {
@@ -202,10 +199,7 @@ import Testing
       }
     }
 
-    var entry = TemplateOrders()
-    for group in TemplateTurns.ofGroups(of: asking[0].jobKey, in: web.cluster.reader) { group.decide(into: &entry) }
-    try web.cluster.apply(.templateOrders(entry))
-    return entry.orders.map(\.verdict)
+    return try web.orderTemplates()
   }
 
   @Test func aSickNodeStaysLeftOutWhenItTakesTheNextValueByItself() throws {

@@ -75,7 +75,8 @@ import Testing
       $0.condition?.templates?.phase = .trying
     }
 
-    #expect(DrainStep(of: try #require(web.stored), web.cluster.reader).moves == (nodes == 4 ? [restarting.id] : []))
+    try web.evaluate()
+    #expect(web.isLive(restarting) == (nodes == 3))
   }
 
   @Test(arguments: [true, false]) func anUpdateSparesTheLastInstanceWhileOthersFitNowhere(addsNode: Bool) throws {
@@ -100,7 +101,7 @@ import Testing
       ServingCluster.job(release, count: 3) { $0.constraints = [makeConstraint("", "distinct_hosts", "true")] }
     }
     var web = try ServingCluster(job("a"), nodes: 2)
-    var isWaiting: Bool? { web.cluster.deployment("web")?.hasUpdatedAllThatFits(in: "web", web.cluster.reader) }
+    var isWaiting: Bool? { web.records?.rollout.progressBy.isZero }
     #expect(isWaiting == false)
 
     try web.run(job("b"))

@@ -82,7 +82,7 @@ import Testing
     var (web, original, replacement) = try rebooted()
     if isDrained { try web.drain(replacement.nodeID) }
 
-    #expect(try web.evaluate().isReplacing)
+    #expect(try web.evaluate().wakeAt != nil)
     #expect(web.isLive(original) && web.isLive(replacement))
     #expect(try web.evaluate().changesNothing)
 

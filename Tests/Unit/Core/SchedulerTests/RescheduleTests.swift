@@ -3,6 +3,7 @@ import Model
 import State
 import Testing
 
+@testable import Reconciler
 @testable import Scheduler
 
 @Suite struct RescheduleTests {

@@ -1,12 +1,13 @@
 import Codec
 import Explain
 import Model
+import Reconciler
 import State
 import Testing
 
 @testable import Scheduler
 
-/// The six rules of docs/reference/updates.md. The simulator's regressions show them with a leader and nodes.
+/// The rules of docs/reference/updates.md. The simulator's regressions show them with a leader and nodes.
 @Suite struct RolloutRuleTests {
   private func crash(_ allocation: StoredAllocation, in web: inout ServingCluster) throws {
     try web.cluster.report(allocation.id, .failed, healthy: allocation.deploymentStatus?.healthy ?? false)
@@ -38,19 +39,17 @@ import Testing
     try web.run(ServingCluster.job("a", count: 1))
     try web.run(ServingCluster.job("b", count: 2) { $0.update?.canary = 1 })
 
-    #expect(web.stored?.rollouts["web"]?.establishedCount == 1)
+    #expect(web.instances.count == 1)
     #expect(web.releases.sorted() == ["a", "b"])
   }
 
   @Test func theBudgetCountsEveryInstanceThatIsRestoredBeforeAPromotion() throws {
     var web = try ServingCluster(ServingCluster.job("a", count: 3))
     try web.run(ServingCluster.job("b", count: 4) { $0.update?.canary = 1 })
-    #expect(web.stored?.rollouts["web"]?.establishedCount == 3)
+    try web.cluster.report(try #require(web.live.last).id, .failed)
 
-    let job = try #require(web.stored).spec.value
-    let remaining = [Shared(try #require(web.live.first { $0.version == 0 }))]
-    let headcount = Headcount(of: job.taskGroups[0], in: job, remaining, starting: 0, omitted: 0, web.cluster.reader)
-    #expect(headcount.desired == 3)
+    let budget = try #require(web.cluster.reader.budget(of: "web", in: JobKey("default", "web")))
+    #expect(web.instances.count == 3 && !budget.permits(restarting: web.live.filter { $0.version == 0 }[0], limit: 1))
   }
 
   @Test(arguments: [true, false]) func onlyACanaryThatServesCanBePromoted(serves: Bool) throws {
@@ -63,19 +62,27 @@ import Testing
     #expect((deployment.obstacleToPromotion(web.cluster.reader) == nil) == serves)
   }
 
-  @Test(arguments: [TemplateStatus.Phase.idle, .trying, .reverting], [1, 2])
-  func aTemplateTurnHoldsUpThePromotionOfSeveralInstances(phase: TemplateStatus.Phase, count: Int) throws {
-    var web = try ServingCluster(ServingCluster.job("a", count: count))
-    try web.run(ServingCluster.job("b", count: count) { $0.update?.canary = 1 })
+  @Test func anInstanceIsNotStoppedForAPromotedCanaryThatRestartsWithAValue() throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    try web.run(ServingCluster.job("b") { $0.update?.canary = 1 })
     try web.step()
-    try web.report(try #require(web.live.first { $0.isCanary }), passes: true) {
+    let canary = try #require(web.live.first { $0.isCanary })
+    try web.report(canary) {
       $0.condition?.templates = TemplateStatus()
-      $0.condition?.templates?.phase = phase
+      $0.condition?.templates?.phase = .trying
     }
 
-    let deployment = try #require(web.cluster.deployment("web"))
-    #expect((deployment.obstacleToPromotion(web.cluster.reader) == nil) == (phase == .idle || count == 1))
+    var promotion = DeploymentPromotion()
+    promotion.deployment = try #require(web.cluster.deployment("web")).id
+    try web.cluster.apply(.deploymentPromotion(promotion))
+    try web.evaluate()
+    #expect(web.releases.sorted() == ["a", "a", "b"])
+
+    try web.report(canary)
+    try web.evaluate()
+    #expect(web.releases == ["b", "a"])
   }
+
 
   @Test(arguments: [true, false]) func eachInstanceReturnsToItsLastAvailableVersionUnlessItHasData(hasData: Bool) throws
   {
@@ -109,10 +116,6 @@ import Testing
     try web.addNode(2)
     try web.evaluate()
     #expect(web.releases == ["b", "a"])
-
-    try web.run(ServingCluster.job("c"))
-    try web.settle()
-    #expect(web.stored?.lastAvailableVersions.isEmpty == true)
   }
 
   @Test func garbageCollectionHandsNoVolumeBackToAnOlderVersion() throws {
@@ -179,13 +182,30 @@ import Testing
     #expect(step.batch.isEmpty)
   }
 
-  @Test(arguments: [0, 2]) func scalingDownOntoASickInstanceGetsAWarning(sick: Int) throws {
+  @Test(arguments: [0, 2]) func aLowerCountRemovesTheSickInstance(sick: Int) throws {
     var web = try ServingCluster(ServingCluster.job("a", count: 3))
-    try web.report(web.live[sick], passes: false)
+    let old = web.live
+    try web.report(old[sick], passes: false)
 
-    let warnings = ServingCluster.job("a", count: 1).outageWarnings(in: web.cluster.reader)
-    #expect(warnings.map { $0.contains(web.live[0].id.description.prefix(8)) } == (sick == 0 ? [true] : []))
+    let smaller = ServingCluster.job("a", count: 1)
+    #expect(smaller.outageWarnings(in: web.cluster.reader).isEmpty)
+    try web.run(smaller)
+    #expect(web.live.map(\.id) == [old[sick == 0 ? 1 : 0].id])
   }
+
+  @Test(arguments: [1, 4]) func aNewCountDoesNotDeployAFailedVersionAgain(count: Int) throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    try web.run(ServingCluster.job("b"))
+    try web.prepare()
+    try web.cluster.setDeployment(of: "web", .failed)
+    try crash(web.live[0], in: &web)
+    try web.settle()
+
+    try web.run(ServingCluster.job("b", count: count))
+    try web.settle()
+    #expect(web.releases == Array(repeating: "a", count: count) && web.cluster.deployment("web")?.status == .failed)
+  }
+
 
   @Test func aLowerCountSparesAServingInstanceThatIsBeingDrained() throws {
     var web = try ServingCluster(ServingCluster.job("a", count: 3))
@@ -256,7 +276,7 @@ import Testing
     #expect(web.releases == ["b", "a"])
 
     try web.cluster.report(web.live[0].id, .failed, healthy: false)
-    #expect(web.cluster.deployment("web")?.hasFinalFailure(web.cluster.reader) == !wasDown)
+    #expect(try web.evaluate().deploymentFailure == (wasDown ? nil : .unhealthy))
   }
 
   @Test func aRevertRepairsTheBrokenInstanceBeforeTheOthersHaveTheirVerdicts() throws {
@@ -282,26 +302,25 @@ import Testing
     #expect(web.live.filter { $0.version == 1 }.map(\.isCanary) == [true])
   }
 
-  @Test(arguments: [3, 20]) func crashesSoonAfterEachVerdictAreNoProgress(minutesOfLife: Int64) throws {
+  @Test func crashesSoonAfterEachVerdictAreNoProgress() throws {
     var web = try ServingCluster(ServingCluster.job("a"))
     try web.run(ServingCluster.job("b"))
     try web.prepare()
 
-    var stalls: [Bool] = []
-    for _ in 0..<6 {
+    var failures: [DeploymentFailureCause?] = []
+    for _ in 0..<3 {
       let copy = web.live[0]
       try web.report(copy, healthy: true)
-      let deployment = try #require(web.cluster.deployment("web"))
-      stalls.append(deployment.onlyRepeatsProgress(in: "web", resumedAt: nil, web.cluster.reader))
+      try web.evaluate()
 
-      web.cluster.now = web.cluster.now + .minutes(minutesOfLife)
+      web.cluster.now = web.cluster.now + .minutes(4)
       try web.cluster.report(copy.id, .failed, healthy: true)
       try web.cluster.transition([copy.id]) { $0.forceReschedule = true }
-      web.cluster.now = web.cluster.now + .minutes(2)
-      try web.evaluate()
+      failures.append(try web.evaluate().deploymentFailure)
     }
-    #expect(stalls == [false, false, false, false, false, minutesOfLife == 3])
+    #expect(failures.map { $0 != nil } == [false, false, true])
   }
+
 
   @Test(arguments: [true, false]) func aFailedVersionDisplacesAReturningOriginalOnlyIfItServes(serves: Bool) throws {
     func job(_ release: String) -> Job {
@@ -376,13 +395,16 @@ import Testing
     #expect(restored.previousAllocation == original.id && restored.nodeID != original.nodeID)
   }
 
-  @Test func aRenamedGroupGetsAWarning() throws {
-    let web = try ServingCluster(ServingCluster.job("a"))
-    let renamed = ServingCluster.job("a") { $0.taskGroups[0].name = "front" }
+  @Test func aRenamedGroupIsUpdatedWithinTheBudget() throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    try web.run(ServingCluster.job("a") { $0.taskGroups[0].name = "front" })
+    try web.prepare()
+    #expect(web.live.map(\.groupName).sorted() == ["front", "web"])
 
-    #expect(renamed.outageWarnings(in: web.cluster.reader).map { $0.contains("stop at once") } == [true])
-    #expect(ServingCluster.job("b").outageWarnings(in: web.cluster.reader).isEmpty)
+    try web.settle()
+    #expect(web.live.map(\.groupName) == ["front", "front"] && web.cluster.deployment("web")?.status == .successful)
   }
+
 
   @Test func aFailedScalingForbidsNothing() throws {
     func job(count: Int) -> Job {
@@ -398,37 +420,6 @@ import Testing
     try web.addNode(2)
     try crash(web.live[0], in: &web)
     #expect(web.live.map(\.version) == [1, 1])
-  }
-
-  @Test(arguments: [1, 2], [true, false])
-  func aScalingIsNotBlamedForAnInstanceThatWasDown(count: Int, addedInstancesWork: Bool) throws {
-    var web = try ServingCluster(ServingCluster.job("a", count: count))
-    try web.report(web.live[0], passes: false)
-    try web.run(ServingCluster.job("a", count: 4))
-
-    for allocation in web.live {
-      let works = allocation.nameIndex != 0 && (addedInstancesWork || allocation.nameIndex != 3)
-      try web.report(allocation, passes: works, healthy: works)
-    }
-    #expect(web.live.count == 4)
-    #expect(web.cluster.deployment("web")?.lacksOnlyDownInstances(web.cluster.reader) == addedInstancesWork)
-  }
-
-  static let sickIndexes: [(before: [Int], after: [Int], isBlameless: Bool)] = [
-    ([0], [0], true), ([0, 1, 2], [0, 1], true), ([2], [0], false), ([0, 2], [0, 1], false),
-  ]
-
-  @Test(arguments: sickIndexes)
-  func aLowerCountIsBlamedOnlyForNewFailures(before: [Int], after: [Int], isBlameless: Bool) throws {
-    var web = try ServingCluster(ServingCluster.job("a", count: 3))
-    for index in before { try web.report(web.live[index], passes: false) }
-    try web.run(ServingCluster.job("a", count: 2))
-
-    for allocation in web.live {
-      let works = !after.contains(Int(allocation.nameIndex))
-      try web.report(allocation, passes: works, healthy: works)
-    }
-    #expect(web.cluster.deployment("web")?.lacksOnlyDownInstances(web.cluster.reader) == isBlameless)
   }
 
   @Test func theSameFileTriesAgainOnceTheBadNodeIsDrained() throws {
@@ -550,13 +541,12 @@ import Testing
   @Test(arguments: [1, 2, 5]) func aStandbyIsTriedOnUpToThreeNodes(nodes: Int) throws {
     var web = try ServingCluster(ServingCluster.job("a", count: 1), nodes: nodes)
     try web.run(ServingCluster.job("b", count: 1))
-    let deployment = try #require(web.cluster.deployment("web"))
 
     var tried: [Identifier] = []
     while let standby = web.standbys.first, tried.count <= nodes {
       tried.append(standby.nodeID)
       try web.cluster.report(standby.id, .failed)
-      if web.dryRun.lastFailedStandby(of: deployment) == nil { try web.evaluate() }
+      if try web.evaluate().deploymentFailure == .preparation { break }
     }
     #expect(tried.count == min(nodes, 3) && Set(tried).count == tried.count && web.releases == ["a"])
   }
@@ -569,11 +559,26 @@ import Testing
     #expect(web.releases == (overlap == true ? ["a"] : []))
   }
 
-  @Test func theRecordIsStoredOnceAndOnlyInFormat6() throws {
+  @Test func onlyAChangeOfTheRecordsIsStored() throws {
     var web = try ServingCluster(ServingCluster.job("a"))
-    let first = LogEntry.planResult(try web.run(ServingCluster.job("b")).plan)
-    #expect(first.format == 6)
-    #expect(web.stored?.rollouts["web"]?.proven == 0)
-    #expect(try web.prepare().plan.rollouts.isEmpty)
+    #expect(LogEntry.planResult(try web.run(ServingCluster.job("b")).plan).format == 7)
+    #expect(web.records?.rollout.proven == 0)
+    #expect(try web.evaluate().plan.records == nil)
   }
+
+  @Test(arguments: [JobType.service, .system]) func anAdoptionInMidRolloutChangesNothing(type: JobType) throws {
+    var web = try ServingCluster(ServingCluster.job("a", type: type, count: 3))
+    try web.run(ServingCluster.job("b", type: type, count: 3))
+
+    for step in 0..<8 {
+      var adopted = web
+      try adopted.forgetRecords()
+      let plan = try adopted.evaluate().plan
+      #expect(plan.placements.isEmpty && plan.changes.isEmpty)
+      #expect(adopted.instances.map(\.allocations) == web.instances.map(\.allocations))
+
+      if step.isMultiple(of: 2) { try web.prepare() } else { try web.step() }
+    }
+  }
+
 }

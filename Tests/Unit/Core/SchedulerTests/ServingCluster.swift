@@ -58,7 +58,7 @@ struct ServingCluster {
   /// Begins a drain, and moves what its budget allows.
   mutating func drain(_ node: Identifier) throws {
     try beginDrain(node)
-    try continueDrain()
+    try evaluate()
   }
 
   mutating func beginDrain(_ node: Identifier) throws {
@@ -66,10 +66,6 @@ struct ServingCluster {
     payload.node = node
     payload.strategy = DrainStrategy()
     try cluster.apply(.nodeDrainUpdate(payload))
-  }
-
-  mutating func continueDrain() throws {
-    try move(stored.map { DrainStep(of: $0, cluster.reader).moves } ?? [])
   }
 
   mutating func move(_ ids: [Identifier]) throws {
@@ -143,4 +139,22 @@ struct ServingCluster {
   var releases: [String] { live.compactMap { $0.group?.tasks[0].env["RELEASE"] } }
 
   func isLive(_ allocation: StoredAllocation) -> Bool { live.contains { $0.id == allocation.id } }
+}
+
+extension ServingCluster {
+  var records: JobRecords.Group? { stored?.records?.groups["web"] }
+  var instances: [Instance] { records?.instances.map(\.value.value).filter { !$0.isRetired && !$0.place.isCanary } ?? [] }
+
+  mutating func forgetRecords() throws {
+    var plan = PlanResult()
+    plan.namespace = "default"
+    plan.jobID = "web"
+    plan.records = JobRecords().whole
+    try cluster.apply(.planResult(plan))
+  }
+
+  /// Evaluates the job, and returns what it has told allocations about their templates.
+  mutating func orderTemplates() throws -> [TemplateOrder.Verdict] {
+    try evaluate().plan.templateOrders?.orders.map(\.verdict) ?? []
+  }
 }

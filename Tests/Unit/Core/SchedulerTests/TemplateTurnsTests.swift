@@ -18,6 +18,7 @@ import Testing
     try cluster.evaluate("web")
     ids = cluster.running("web").map(\.id)
     for index in 0..<3 { try ask(index) }
+    try #require(try decide().orders.map(\.allocation) == [ids[0]])
   }
 
   private mutating func report(_ index: Int, isUp: Bool = true, _ fill: (inout TemplateStatus) -> Void) throws {
@@ -39,18 +40,17 @@ import Testing
   }
 
   private mutating func decide() throws -> TemplateOrders {
-    var entry = TemplateOrders()
-    for group in TemplateTurns.ofGroups(of: JobKey("default", "web"), in: cluster.reader) { group.decide(into: &entry) }
-    try cluster.apply(.templateOrders(entry))
-    return entry
+    try cluster.evaluate("web").plan.templateOrders ?? TemplateOrders()
   }
 
-  @Test mutating func thoseThatAreDownGetAValueOutOfTurnOnlyOnceItIsProven() throws {
-    #expect(try decide().orders.map(\.allocation) == [ids[0]])
+  @Test mutating func anInstanceThatIsStartingTakesNoValue() throws {
     for index in 1..<3 { try ask(index, isUp: false) }
     #expect(try decide().orders.isEmpty)
     try report(0) { [change] in $0.taken = change }
-    #expect(try decide().orders.map(\.verdict) == [.take, .take])
+    #expect(try decide().orders.isEmpty)
+
+    for index in 1..<3 { try ask(index) }
+    #expect(try decide().orders.map(\.verdict) == [.take])
   }
 
   @Test mutating func theOldValueEndsAHaltAndBringsTheFailedOneBack() throws {
@@ -149,14 +149,7 @@ import Testing
     #expect(avoided.isEmpty)
   }
 
-  private static func reachFormat6(in cluster: inout Cluster) throws {
-    var entry = TemplateOrders()
-    entry.keepsDecisions = true
-    try cluster.apply(.templateOrders(entry))
-  }
-
   @Test mutating func aHaltOutlastsAllAllocationsButNotAStop() throws {
-    try Self.reachFormat6(in: &cluster)
     try revert(0, request: 2)
     _ = try decide()
 
@@ -169,26 +162,8 @@ import Testing
     #expect(avoided.isEmpty)
   }
 
-  @Test mutating func serversAgreeInFormat6WhicheverOfThemHasRestartedBefore() throws {
-    for index in 0..<3 { try revert(index, request: 2) }
-    _ = try decide()
-    try cluster.restart()
-    #expect(cluster.reader.logFormat < 6)
-    #expect(cluster.reader.job(JobKey("default", "web"))?.valueRollouts.map(\.status) == [.halted])
-
-    for id in ids { try cluster.report(id, .lost) }
-    try cluster.collectAllocations()
-    var restarted = cluster
-    try restarted.restart()
-    #expect(restarted.state.digest == cluster.state.digest)
-
-    try Self.reachFormat6(in: &cluster)
-    try Self.reachFormat6(in: &restarted)
-    #expect(restarted.state.digest == cluster.state.digest)
-  }
-
   @Test mutating func everyViewNamesTheHaltThatHoldsUpADrain() throws {
-    try report(0) { [change] in ($0.waiting, $0.request, $0.failed) = (change, 1, change) }
+    try report(0) { [change] in ($0.waiting, $0.request, $0.failed) = (change, 2, change) }
     #expect(try decide().orders.map(\.verdict) == [.halt, .halt, .halt])
 
     var drain = NodeDrainUpdate()
@@ -207,6 +182,6 @@ import Testing
     #expect(try dryRun.plan(job.spec.value).waitCodes == ["web": .templateHalt])
 
     for index in 0..<3 { try report(index) { _ in } }
-    #expect(DrainStep(of: job, cluster.reader).moves.count == 1)
+    #expect(try cluster.evaluate("web").plan.changes.count { $0.desiredStatus == .stop } == 1)
   }
 }

@@ -6,19 +6,20 @@ import Testing
 
 @testable import Scheduler
 
-@Suite struct EvaluationScopeTests {
+@Suite struct LedgerTests {
   private let key = JobKey("default", "web")
 
-  /// Evaluates the job with its scope and without, and applies the plan.
-  @discardableResult private func evaluate(_ cluster: inout Cluster) throws -> EvaluationScope? {
+  /// Evaluates the job with the leader's ledgers and without, and applies the plan.
+  /// - Returns: how many ledgers the leader had.
+  @discardableResult private func evaluate(_ cluster: inout Cluster) throws -> Int {
     let job = try #require(cluster.reader.job(key)).spec.value
     let snapshot = ClusterSnapshot(cluster.state, now: cluster.now, features: ServingCluster.features)
-    let scope = cluster.queue?.context(for: key, in: snapshot).scope
+    let ledgers = cluster.queue?.context(for: key, in: snapshot).ledgers ?? [:]
     let evaluation = Evaluation(of: job, because: .rollingUpdate, random: &cluster.random)
     let seed = cluster.random.next()
 
-    let results = [scope, nil].map { scope in
-      let context = SchedulingContext(cluster: snapshot, reservations: [], reservedQuota: [], scope: scope)
+    let results = [ledgers, [:]].map { ledgers in
+      let context = SchedulingContext(cluster: snapshot, reservations: [], reservedQuota: [], ledgers: ledgers)
       var run = SchedulingRun(evaluation, in: context) { false }
       var random = RandomBits(seed: seed)
       return run.decide(random: &random)
@@ -28,7 +29,7 @@ import Testing
     try #require(results[0].waits["web"].map(\.code) == results[1].waits["web"].map(\.code))
 
     try cluster.apply(.planResult(results[0].plan))
-    return scope
+    return ledgers.count
   }
 
   /// Six instances of the batch job fit on three nodes.
@@ -46,7 +47,7 @@ import Testing
   private func start(_ type: JobType, count: Int, step: Int = 1) throws -> ServingCluster {
     var web = try ServingCluster(job("a", type: type, count: count))
     web.cluster.queue = WaitQueue(web.cluster.state)
-    if type == .service { try web.run(job("b", type: type, count: count, step: step)) }
+    if type != .batch { try web.run(job("b", type: type, count: count, step: step)) }
     return web
   }
 
@@ -68,26 +69,12 @@ import Testing
     web.cluster.allocations("web").filter { !$0.isClientTerminal }
   }
 
-  @Test(arguments: [JobType.service, .batch]) func anEvaluationReadsAFewInstancesAndTheIndexEndsWithTheWork(
-    type: JobType
-  ) throws {
-    var web = try start(type, count: 14)
-
-    var sizes: [Int] = []
-    while let scope = try evaluate(&web.cluster), sizes.count < 100 {
-      sizes.append(Set(scope.allocations.map(\.value.nameIndex)).count)
-      for allocation in unfinished(web) { try advance(allocation, in: &web) }
-    }
-    #expect(try #require(sizes.max()) <= 4)
-    #expect(web.cluster.queue?.instances.isEmpty == true)
-  }
-
-  @Test(arguments: [JobType.service, .batch], Sample.seeds(3, of: 60))
-  func aScopeChangesNoPlan(type: JobType, seed: Int) throws {
+  @Test(arguments: [JobType.service, .batch, .system], Sample.seeds(3, of: 60))
+  func aKeptLedgerChangesNoPlan(type: JobType, seed: Int) throws {
     var random = RandomBits(seed: UInt64(seed))
     let count = type == .batch ? 40 : 12
     var web = try start(type, count: count, step: Int.random(in: 1...3, using: &random))
-    var omitted = try evaluate(&web.cluster)?.groups["web"]?.omitted ?? 0
+    var kept = try evaluate(&web.cluster)
 
     for round in 0..<40 {
       guard let chosen = unfinished(web).randomElement(using: &random) else { break }
@@ -110,8 +97,8 @@ import Testing
       }
 
       web.cluster.now = web.cluster.now + .seconds(10)
-      omitted += try evaluate(&web.cluster)?.groups["web"]?.omitted ?? 0
+      kept += try evaluate(&web.cluster)
     }
-    #expect(omitted > 0)
+    #expect(kept > 0)
   }
 }
