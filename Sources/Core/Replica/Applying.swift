@@ -1,4 +1,5 @@
 internal import Codec
+internal import Model
 internal import Raft
 internal import State
 

@@ -281,6 +281,9 @@ struct WaitWords {
   private func disconnected(_ allocation: StoredAllocation, until due: Timestamp?, times: Int) -> String {
     let verb: String = times == 1 ? "is" : "are"
     let node: String = "node \"\(allocation.nodeName)\""
+    if state.contact(withNode: allocation.nodeID) == .heard {
+      return "\(node) is back, and has yet to say whether \(allocation.name) has finished"
+    }
     guard !job.spec.value.runsOnEveryNode, let group = job.spec.value.group(named: allocation.groupName) else {
       return "\(node)\(others(times)) \(verb) disconnected"
     }

@@ -263,7 +263,8 @@ extension GroupRun {
   private func removeExcluded() {
     guard ledger[.rejected] == 0 else { return }
     forEachPermitted(.asksRemoval) { member in
-      guard let allocation = member.holder?.stored else { return }
+      // A retired instance no longer uses the budget, so its stop is awaited here.
+      guard let allocation = member.holder?.stored, ledger[.stopping] < limit(of: .asksRemoval, for: member) else { return }
 
       let hasNotBegun = ledger[.begun] == 0 && ledger[.stopping] == 0
       let staysElsewhere = ledger[.open] > 0

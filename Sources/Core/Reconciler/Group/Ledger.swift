@@ -227,10 +227,13 @@ package struct Ledger: Sendable {
     return work.allSatisfy { self[$0] == 0 }
   }
 
-  /// The instances on which two ledgers disagree, each with the marks that only one of them has.
+  /// The instances on which two ledgers disagree.
   package func differences(from other: Ledger) -> [String] {
-    let places = Set(summaries.map(\.key) + other.summaries.map(\.key)).filter { self[$0] != other[$0] }
-    return places.sorted().map { place in "\(place): \(Mark.allCases.filter { self[place][$0] != other[place][$0] })" }
+    let places = Set(summaries.map(\.key) + other.summaries.map(\.key)).filter {
+      // An instance that is due is judged again anyway.
+      self[$0] != other[$0] && !(self[$0][.due] && other[$0][.due])
+    }
+    return places.sorted().map { "\($0) is \(self[$0]), not \(other[$0])" }
   }
 
 }

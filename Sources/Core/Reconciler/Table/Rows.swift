@@ -144,8 +144,12 @@ extension GroupRun {
       dismiss(copy, of: &member, isOfPurgedJob ? .jobReplaced : .updated)
     }
 
-    for copy in others {
+    for var copy in others {
       if goal.staysAway(copy, of: member) {
+        if goal.isToBeMarkedUnknown(copy) {
+          tell(copy, .markUnknown)
+          copy.isUnknown = true
+        }
         member.away.append(copy)
       } else if member.holder == nil {
         // It got no second copy, so its end is the instance's.

@@ -67,7 +67,12 @@ extension Goal {
   private func needsTidying(_ member: Member) -> Bool {
     if member.holder.map(isGivenUp) == true { return true }
     if member.leaving.contains(where: { $0.hasEnded || !$0.isStopped || isGivenUp($0) }) { return true }
-    return member.away.contains { !staysAway($0, of: member) }
+    return member.away.contains { !staysAway($0, of: member) || isToBeMarkedUnknown($0) }
+  }
+
+  /// A report that was on its way can undo that mark.
+  func isToBeMarkedUnknown(_ copy: Copy) -> Bool {
+    if case .unknown = verdict(onSilent: copy) { !copy.isUnknown } else { false }
   }
 
   /// Whether it has been told to stop, and nobody will report its end.

@@ -35,9 +35,9 @@ struct InstanceWatch {
 
     for record in changes.records {
       switch record {
-      case .allocation(let allocation): note(allocation.value)
+      case .allocation(let allocation): note(allocation.value, state)
       case .node(let node), .nodeRemoved(let node):
-        for allocation in state.allocations(onNode: node.value.id) { note(allocation.value) }
+        for allocation in state.allocations(onNode: node.value.id) { note(allocation.value, state) }
       case .evaluation(let evaluation) where evaluation.value.status != .pending:
         note(JobKey(evaluation.value.namespace, evaluation.value.jobID), state)
       case .deployment(let deployment): note(JobKey(deployment.value.namespace, deployment.value.jobID), state)
@@ -52,9 +52,10 @@ struct InstanceWatch {
     }
   }
 
-  /// The reports of batch work bring their own evaluations, unless it was told to stop.
-  private mutating func note(_ allocation: StoredAllocation) {
-    guard allocation.job.value.isLongRunning || allocation.isServerTerminal || allocation.awaitsPredecessor else { return }
+  /// The reports of batch work bring their own evaluations, unless it was told to stop or has missed an update.
+  private mutating func note(_ allocation: StoredAllocation, _ state: StateReader) {
+    let isWatched = allocation.job.value.isLongRunning || allocation.isServerTerminal || allocation.awaitsPredecessor
+    guard isWatched || state.job(allocation.jobKey)?.spec.value.version != allocation.job.value.version else { return }
     changed.set(allocation.jobKey, true)
   }
 

@@ -33,6 +33,7 @@ extension ClusterHistory {
         >= max(shape.maxRunning, 1)
     case "delay", "not-rescheduled": return own.contains { !$0.isLive }
     case "disconnected":
+      if shape.isBatch, own.contains(where: { $0.clientStatus == "lost" }) { return true }
       return (own + purgedAllocations(namedLike: job, in: view)).contains { view.node($0.node)?.isReady != true }
     case "disk":
       return waitsForDisk(group.number, of: job, in: view)

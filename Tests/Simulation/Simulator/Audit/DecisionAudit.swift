@@ -30,6 +30,11 @@ struct DecisionAudit {
   mutating func judge(_ entry: LogEntry, before: StateReader, after: StateReader) -> Findings {
     var findings = Findings()
 
+    // Closing a node is how an operator says that the node is at fault.
+    for instance in takenDown.keys where instance.node.flatMap(before.node)?.value.schedulingEligibility != .eligible {
+      takenDown[instance] = nil
+    }
+
     switch entry {
     case .planResult(let plan):
       judgePlacements(of: plan, before, &findings)
