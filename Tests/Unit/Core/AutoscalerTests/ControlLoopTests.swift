@@ -311,11 +311,12 @@ struct ScalingControlLoopTests {
   }
 
   @Test(arguments: [(0, "waiting"), (1, "scaled")] as [(UInt32, String)], [TaskRunState.dead, .pending])
-  mutating func aGroupDoesNotShrinkOntoASickOrStartingInstance(expected: (UInt32, String), state: TaskRunState) throws {
+  mutating func aGroupWithDataDoesNotShrinkOntoASickOrStartingInstance(expected: (UInt32, String), state: TaskRunState) throws {
     let (sick, status) = expected
     try cluster.add(node: "a")
     var job = scaledJob(check("pass-through"))
     job.resources = "cpu = 100\nmemory = 100"
+    job.group += "\nephemeral_disk { sticky = true }"
     try cluster.run(job)
 
     var reports = AllocationClientUpdates()

@@ -572,6 +572,9 @@ import Testing
 
     for step in 0..<8 {
       var adopted = web
+      try adopted.cluster.restart()
+      #expect(adopted.instances == web.instances && adopted.records?.rollout == web.records?.rollout)
+
       try adopted.forgetRecords()
       let plan = try adopted.evaluate().plan
       #expect(plan.placements.isEmpty && plan.changes.isEmpty)
