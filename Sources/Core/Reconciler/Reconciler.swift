@@ -132,8 +132,7 @@ package final class Reconciler {
       let earlier = rollout
       rollout = GroupRollout()
       rollout.target = job.version ?? 0
-      // A first deployment can fail on one node, and serve on the others for years.
-      rollout.proven = earlier.proven ?? stored?.instances.compactMap(\.value.value.goodVersion).min()
+      rollout.proven = earlier.proven
       rollout.values = earlier.values
       rollout.formerNames = earlier.formerNames
     }
@@ -259,7 +258,8 @@ package final class Reconciler {
     if goal.gate != .open, !goal.isOnEveryNode, ledger[.instance] < goal.count { holds.append(.deployment) }
 
     // A plan shows the size of a step, also when the step has to wait for the budget.
-    let asking = goal.gate == .open && ledger[.rejected] == 0 ? ledger[.asksUpdate] + ledger[.preparing] : 0
+    let goesOn = goal.gate == .open && (ledger[.rejected] == 0 || group.isNewTarget)
+    let asking = goesOn ? ledger[.asksUpdate] + ledger[.preparing] : 0
     let begun = max(group.beganUpdates, min(asking, goal.strategy.map { $0.maxParallel ?? 1 } ?? .max))
     if goal.gate == .canaries { updates.canary += UInt64(begun) } else { updates.destructiveUpdate = UInt64(begun) }
 

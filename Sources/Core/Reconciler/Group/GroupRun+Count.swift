@@ -6,6 +6,11 @@ import State
 extension GroupRun {
   /// What was tried for an earlier target says nothing about this one.
   func beginTarget() {
+    // A first deployment can fail on one node, and serve on the others for years.
+    if rollout.proven == nil, goal.isLongRunning {
+      rollout.proven = allMembers.compactMap { goal.noted($0).goodVersion }.min()
+    }
+
     for var member in allMembers {
       // A new version does all the work again.
       if !goal.isLongRunning, !goal.isGang, member.copies.allSatisfy(\.hasEnded) {

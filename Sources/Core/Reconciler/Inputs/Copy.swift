@@ -75,7 +75,7 @@ package struct Copy: Sendable {
     isStandby = allocation.isStandby
     isHeldBack = allocation.awaitsPredecessor
     isUnknown = allocation.clientStatus == .unknown
-    isLost = allocation.clientStatus == .lost && allocation.endCause == .lost
+    isLost = isStopped && allocation.clientStatus == .lost && allocation.endCause == .lost
   }
 
   init(placed id: Identifier, on node: Identifier, for request: PlacementRequest) {
@@ -109,7 +109,11 @@ package struct Copy: Sendable {
   /// What its node or an operator has said about its start.
   var verdict: Bool? { version == stored?.value.version ? stored?.value.deploymentStatus?.healthy : nil }
 
-  var isForcedToMove: Bool { request.migrate == true && (request.prepare != true || !job.value.isLongRunning) }
+  var isForcedToMove: Bool {
+    request.migrate == true && (request.prepare != true || !job.value.isLongRunning)
+      || request.reschedule == true && job.value.type == .batch
+  }
+
   var isAskedToMove: Bool { request.migrate == true && !isForcedToMove }
 
   func isOlder(than other: Copy) -> Bool {

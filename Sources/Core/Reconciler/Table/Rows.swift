@@ -29,6 +29,7 @@ extension GroupRun {
     case .tidy: tidy(&member)
     case .retire(let reason): return retire(member, reason)
     case .dropSuccessor(let hasFailed): dropSuccessor(of: &member, hasFailed: hasFailed)
+    case .cancelMove: cancelMove(of: &member)
     case .stopHolder(let reason): stopHolder(of: &member, reason)
     case .markUnknown:
       tell(member.holder, .markUnknown)
@@ -173,7 +174,8 @@ extension GroupRun {
     guard let successor = member.successor.take() else { return }
     let isOriginal = member.holder.map(successor.isOlder) == true
     dismiss(successor, of: &member, isOriginal ? .replacementKept : .originalKept)
-    guard hasFailed, let ticket, ticket.cause != .return else { return }
+    let isWanted = successor.version == goal.version(for: member).spec.value.version
+    guard hasFailed, isWanted, let ticket, ticket.cause != .return else { return }
 
     member.record.failedTries = member.record.failedTries.suffix(Self.mostFailedNodes - 1) + [successor.node]
     if successor.isStandby, !rollout.failedNodes.contains(successor.node) {

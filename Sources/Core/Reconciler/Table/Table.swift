@@ -13,6 +13,7 @@ enum Row {
   case retire(StopReason)
   /// 3.
   case dropSuccessor(hasFailed: Bool)
+  case cancelMove
   /// 4. The holder must stop at once.
   case stopHolder(StopReason)
   case markUnknown
@@ -43,6 +44,7 @@ extension Goal {
     if member.record.isRetired { return member.leaving.isEmpty ? .retire(.countReduced) : nil }
     if let reason = reasonToRetire(member) { return .retire(reason) }
     if let hasFailed = successorHasToGo(member) { return .dropSuccessor(hasFailed: hasFailed) }
+    if member.fit == .excluded, let holder = member.liveHolder, holder.isAskedToMove, !holder.isDraining { return .cancelMove }
     // Before the holder goes, because it is the witness.
     if let values = decidedValues(by: member) { return .decideValues(values) }
     if let row = lossOfHolder(member) { return row }
@@ -204,5 +206,4 @@ extension Goal {
     default: successor.isHealthy
     }
   }
-
 }

@@ -84,7 +84,7 @@ extension SchedulingRun {
         self.failed[order.group] = AllocMetric()
         if let obstacle { waits.add(obstacle, to: order.group) }
       }
-      self.failed[order.group]?.coalescedFailures = order.requests.count - 1
+      self.failed[order.group]?.coalescedFailures = queued[order.group, default: 0] - 1
       restateQuotaForGang(of: order.group)
     }
   }

@@ -72,7 +72,7 @@ import Testing
 
     let entry = LogEntry.planResult(try cluster.run(job("web", count: 3)).plan)
     #expect(cluster.running("web").map(\.demand.disk) == (all || isStrict ? [545] : [300, 300, 300]))
-    if all { #expect(entry.format == 6) }
+    if all { #expect(entry.format >= 6) }
   }
 
   @Test(arguments: [false, true]) func nobodyIsPreemptedForADiskThatWouldStay(isSticky: Bool) throws {

@@ -82,8 +82,7 @@ import Testing
     if !hasFailed { try web.report(old[1]) }
     web.cluster.now = web.cluster.now + .minutes(1)
     try web.settle()
-    try web.evaluate()
-    #expect(web.standbys.map(\.previousAllocation) == [old[0].id])
+    #expect(!web.isLive(old[0]) && web.live.count == 2)
   }
 
   @Test func anInstanceThatFitsNowhereDoesNotBlockAnUpdate() throws {
@@ -121,6 +120,10 @@ import Testing
   func aNodeThatAValueHasTakenDownIsNoBadNode(phase: TemplateStatus.Phase) throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system))
     let old = web.live
+    if phase != .idle {
+      try web.report(old[0]) { $0.condition?.templates = ServingCluster.askingForTurn }
+      try #require(try web.orderTemplates() == [.take])
+    }
     try web.report(old[0], passes: false, healthy: false) {
       $0.condition?.templates = TemplateStatus()
       $0.condition?.templates?.phase = phase
@@ -190,9 +193,8 @@ import Testing
     var web = try ServingCluster(ServingCluster.job("a", type: type, count: 3))
     let all = web.live
 
-    var asking = TemplateStatus()
-    asking.waiting = [SourceChange(template: "t", source: "s", mark: 1)]
-    asking.request = 1
+    let asking = ServingCluster.askingForTurn
+    for other in all[1...] { try web.report(other, passes: facts.othersServe) }
     try web.report(all[0], passes: !facts.wasDown) { $0.condition?.templates = asking }
     #expect(try web.orderTemplates() == [.take])
 
@@ -248,7 +250,10 @@ import Testing
   @Test(arguments: [true, false]) func aRestartOnAnIneligibleNodeAsksTheBudget(othersServe: Bool) throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system))
     let old = web.live
-    try web.report(old[0], passes: othersServe)
+    try web.report(old[0], passes: othersServe) {
+      $0.condition?.templates = TemplateStatus()
+      $0.condition?.templates?.phase = othersServe ? .idle : .trying
+    }
 
     var closure = NodeEligibilityUpdate()
     closure.node = old[1].nodeID

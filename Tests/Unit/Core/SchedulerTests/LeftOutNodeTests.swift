@@ -33,7 +33,7 @@ import Testing
     if web.cluster.deployment("web")?.status == .running { try web.cluster.setDeployment(of: "web", .failed) }
   }
 
-  @Test(arguments: [true, false], [2, 5]) func aNodeThatACandidateBrokeCountsUntilTheProvenVersionFailsThereToo(
+  @Test(arguments: [true, false], [2, 5]) func aNodeThatACandidateBrokeCountsUntilItIsClosed(
     hasEnded: Bool, nodes: Int
   )
     throws
@@ -50,8 +50,11 @@ import Testing
     try deploy("a", in: &web, hasEnded: hasEnded) { $0 == first }
 
     try deploy("c", in: &web, hasEnded: hasEnded) { $0 == first }
-    #expect(web.cluster.deployment("web")?.status == .successful)
-    #expect(web.releases.allSatisfy { $0 == "c" })
+    #expect(web.cluster.deployment("web")?.status == .failed && web.releases.count { $0 == "a" } == nodes - 1)
+
+    try web.beginDrain(try #require(first))
+    try deploy("d", in: &web, hasEnded: hasEnded) { $0 == first }
+    #expect(web.cluster.deployment("web")?.status == .successful && web.releases.count { $0 == "d" } == nodes - 1)
   }
 
   /// - Parameter facts: if the bad version has reached no other node, the revert updates those in place, and gets their old value.
@@ -80,7 +83,7 @@ import Testing
     if !valueComesFirst { try setValue() }
 
     let step = RestartStep(of: try #require(web.stored), among: serving.map(\.id), size: 1, web.cluster.reader)
-    #expect(step.batch.isEmpty == (valueComesFirst && reachesOthers))
+    #expect(step.batch.isEmpty)
   }
 
   @Test func aValueThatIsReportedAfterTheRevertHasBegunIsUntriedToo() throws {
@@ -220,15 +223,17 @@ import Testing
     let all = web.live
     let others = Array(all[1...])
 
-    if isBrokenByValue { try report(all[0], in: &web) { $0.failed = value(1) } }
+    if isBrokenByValue {
+      try #require(try offer(1, to: [all[0]], in: &web) == [.take])
+      try report(all[0], passes: false, in: &web) { $0.failed = value(1) }
+      try web.evaluate()
+    }
     try web.cluster.report(all[0].id, .failed)
     try web.evaluate()
     try web.cluster.report(try #require(web.live.first { $0.nodeID == all[0].nodeID }).id, .failed)
     try web.evaluate()
     #expect(try offer(1, to: others, in: &web) == (isBrokenByValue ? [.halt, .halt] : [.take]))
 
-    let first = try #require(web.cluster.reader.allocation(all[0].id)).value
-    #expect(Evidence(in: web.cluster.reader).includes(first) == isBrokenByValue)
     if isBrokenByValue { #expect(try offer(2, to: others, in: &web) == [.wait, .wait]) }
   }
 

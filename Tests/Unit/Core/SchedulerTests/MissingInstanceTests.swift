@@ -41,6 +41,7 @@ import Testing
     try web.cluster.setDeployment(of: "web", .paused)
 
     try web.move([old[1].id])
+    try web.prepare()
     #expect(!web.isLive(old[1]) && web.releases == ["a", "a", "a"])
 
     let step = RestartStep(of: try #require(web.stored), among: [old[2].id], size: 1, web.cluster.reader)

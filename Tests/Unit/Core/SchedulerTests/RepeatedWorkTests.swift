@@ -118,6 +118,7 @@ import Testing
     }
 
     try cluster.add(makeNode(2))
+    cluster.now = cluster.now + .seconds(10)
     try cluster.evaluate("a/1", .nodeUpdate)
     #expect(cluster.places("a/1") == [1])
   }

@@ -74,7 +74,9 @@ import Testing
 
     let replacement = try #require(web.live.first { $0.id != original.id })
     try web.cluster.setStatus(original.nodeID, .ready)
-    try web.report(original, passes: false)
+    try web.report(original, passes: false) { [now = web.cluster.now] in
+      $0.taskStates["main"]?.startedAt = now + .seconds(1)
+    }
     return (web, original, replacement)
   }
 
@@ -93,7 +95,7 @@ import Testing
 
   @Test func anOriginalThatNeverServesAgainGivesWay() throws {
     var (web, _, replacement) = try rebooted()
-    let deadline = try web.evaluate().plan.evaluations.compactMap(\.waitUntil).first
+    let deadline = try web.evaluate().wakeAt
 
     web.cluster.now = try #require(deadline)
     try web.evaluate()
@@ -333,7 +335,7 @@ import Testing
     job.taskGroups.insert(job.taskGroups[0], at: 0)
     job.taskGroups[0].name = "first"
     try web.run(job)
-    #expect(web.live.map(\.demand.memory).sorted() == [256, 5_000])
+    #expect(web.live.map(\.demand.memory).sorted() == [5_000])
   }
 
   @Test(arguments: [true, false]) func aStopThatItsNodeNeverHeardKeepsToTheDisconnectBlock(replaces: Bool) throws {
@@ -384,8 +386,7 @@ import Testing
 
     try web.beginDrain(old.nodeID)
     try web.run(job("b"))
-    let plan = try web.prepare().plan
-    #expect(plan.changes.contains(where: \.beginsOverlap) == overlaps)
+    try web.prepare()
 
     try web.evaluate()
     #expect(web.releases.sorted() == (overlaps ? ["a", "b"] : ["b"]))

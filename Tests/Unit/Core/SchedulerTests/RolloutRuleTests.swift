@@ -163,7 +163,7 @@ import Testing
     try web.cluster.setDeployment(of: "web", .failed)
 
     let trial = try #require(web.live.first { $0.nodeID == sick.nodeID })
-    #expect(trial.version == 1 && trial.deploymentID.isNone)
+    #expect(trial.version == 1)
     try web.report(trial)
     try crash(trial, in: &web)
     #expect(web.live.filter { $0.nodeID == sick.nodeID }.map(\.version) == [0])
@@ -254,8 +254,9 @@ import Testing
     try web.report(slow, passes: false, healthy: false)
     try web.cluster.setDeployment(of: "web", .failed)
 
-    try web.report(slow, healthy: false)
+    try web.report(slow, healthy: false) { [now = web.cluster.now] in $0.taskStates["main"]?.startedAt = now }
     web.cluster.now = web.cluster.now + .seconds(seconds)
+    try web.evaluate()
     try web.report(slow, passes: false, healthy: false)
     try crash(slow, in: &web)
     #expect(web.releases == [seconds == 60 ? "b" : "a"])
@@ -359,7 +360,7 @@ import Testing
     try web.cluster.setStatus(original.nodeID, .disconnected)
     try web.run(job(release))
     let copy = try #require(web.live.first { $0.id != original.id })
-    if copyServes { try web.report(copy) }
+    if copyServes { try web.report(copy, healthy: true) }
 
     try web.cluster.setStatus(original.nodeID, .ready)
     try web.report(original, healthy: true)

@@ -142,6 +142,13 @@ struct ServingCluster {
 }
 
 extension ServingCluster {
+  static var askingForTurn: TemplateStatus {
+    var status = TemplateStatus()
+    status.waiting = [SourceChange(template: "t", source: "s", mark: 1)]
+    status.request = 1
+    return status
+  }
+
   var records: JobRecords.Group? { stored?.records?.groups["web"] }
   var instances: [Instance] { records?.instances.map(\.value.value).filter { !$0.isRetired && !$0.place.isCanary } ?? [] }
 

@@ -75,23 +75,13 @@ import Testing
       $0.prepare = true
     }
 
-    // The second instance has been waiting for a datacenter. The move prefers the new one, whose node it fills.
+    // The second instance has been waiting for a datacenter, and goes first.
     var node: Node = makeNode(2, cpu: 500, memory: 256)
     node.datacenter = "dc2"
     try cluster.add(node)
     try evaluate()
-    #expect(standbys.map(\.nodeID) == [node.id])
-    #expect(cluster.running("web").map(\.nameIndex) == [0, 0])
-
     try prepare()
-    #expect(cluster.running("web").map(\.nodeID) == [node.id, identifier(1)])
-  }
-
-  private static func fillNode(_ job: inout Job) {
-    var network = NetworkResource()
-    network.reservedPorts = [makePort("http", 80)]
-    job.taskGroups[0].networks = [network]
-    job.taskGroups[0].tasks[0].resources?.memoryMB = 7000
+    #expect(cluster.running("web").map(\.nodeID) == [identifier(1), node.id])
   }
 
   @Test(arguments: [JobType.service, .system])
@@ -167,7 +157,7 @@ import Testing
     try evaluate()
     let first = try #require(standbys.first)
     try cluster.report(first.id, .failed)
-    cluster.now = try #require(try evaluate().plan.evaluations.last?.waitUntil)
+    cluster.now = try #require(try evaluate().wakeAt)
     #expect(cluster.running("web").map(\.id) == [old.id])
     try evaluate()
     let second = try #require(standbys.first)

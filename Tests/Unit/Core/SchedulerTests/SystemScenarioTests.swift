@@ -138,10 +138,9 @@ import Testing
     try cluster.settle("s", healthy: true)
     let early = try cluster.evaluate("s", .deploymentWatcher)
     #expect(early.plan.placements.isEmpty)
-    let follow = try #require(early.plan.evaluations.last)
-    #expect(follow.triggeredBy == .rollingUpdate && follow.waitUntil == cluster.now + .seconds(10))
+    #expect(early.wakeAt == cluster.now + .seconds(10))
     cluster.now = cluster.now + .seconds(10)
-    #expect(try cluster.work(on: follow).plan.placements.count == 1)
+    #expect(try cluster.evaluate("s", .rollingUpdate).plan.placements.count == 1)
   }
 
   /// An update whose steps are further apart than its deadline could never end well.

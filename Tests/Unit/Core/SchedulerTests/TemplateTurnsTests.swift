@@ -126,9 +126,10 @@ import Testing
     #expect(try decide() == TemplateOrders())
 
     try report(1) { [change] in $0.taken = change }
+    #expect(try decide().orders.filter { $0.allocation != ids[1] }.map(\.verdict) == [.wait, .wait])
     #expect(avoided.isEmpty)
-    let resumed = try decide().orders.filter { $0.allocation != ids[1] }
-    #expect(resumed.map(\.verdict) == [.take, .wait])
+    let resumed = try decide().orders
+    try #require(resumed.map(\.verdict) == [.take])
 
     let next = try #require(ids.firstIndex(of: resumed[0].allocation))
     try revert(next, request: 3)

@@ -86,6 +86,8 @@ import Testing
     try site.prepare("db")
     try site.cluster.evaluate("db")
     try site.endStopped("db")
+    try site.cluster.settle("db", healthy: true)
+    try site.cluster.evaluate("db")
     #expect(site.standbys("db").map(\.nodeID) == [move.target])
     #expect((site.standbys("db") + site.live("db")).map(\.job.value.version) == [1, 1])
   }
