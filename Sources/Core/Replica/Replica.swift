@@ -291,7 +291,7 @@ public struct Replica: Sendable {
   public var dependents: QueueReport.Dependents { isLeading ? duties.dependencies.waiting : OrderedTable() }
 
   /// The next round of garbage collection is due now and takes everything, whatever its age.
-  public mutating func forceGarbageCollection() { duties.garbage.force() }
+  public mutating func forceGarbageCollection() { duties.forceGarbageCollection() }
 
   // MARK: the members
 

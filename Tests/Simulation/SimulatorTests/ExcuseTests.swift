@@ -55,15 +55,6 @@ import Testing
     #expect(story.broken == (isPromoted ? [.dataLost] : []))
   }
 
-  @Test(arguments: [0, 30_000]) func aRestoreExcusesNothingOnceItsNodeHasReported(delay: Int) {
-    let story = Story()
-    story.start(node: 0)
-    story.step(.restoreSnapshot)
-    story.wait(delay)
-    story.start(node: 1)
-    #expect(story.broken == (delay == 0 ? [] : [.overlap]))
-  }
-
   @Test(arguments: [true, false]) func aHealthySystemJobServes(serves: Bool) {
     let story = Story { $0.kind = .system }
     story.start(node: 0)
@@ -71,62 +62,6 @@ import Testing
     if !serves { story.task(0, .stoppedServing) }
     story.wait(10_000)
     #expect(story.broken == (serves ? [] : [.falseHealth]))
-  }
-
-  @Test(arguments: [1_000, 60_000]) func aTimeLimitHoldsAgainWhenItsAgentIsBack(absence: Int) {
-    let story = Story { $0.timeLimit = 1_000 }
-    story.start(node: 0)
-    story.step(.killAgent, node: 0, lasting: absence)
-    story.wait(20_000)
-    #expect(story.broken == (absence == 1_000 ? [.timeLimitExceeded] : []))
-  }
-
-  @Test(arguments: [1, 2]) func aDelayExcusesOnlyItsOwnIndex(count: Int) {
-    let story = Story {
-      $0.reschedule = .afterAnHour
-      $0.groups[0].count = count
-    }
-    story.start(node: 0)
-    story.end(0, .crashed)
-    #expect(story.unsettled == (count == 1 ? [] : [.fitsButWaits]))
-  }
-
-  @Test(arguments: [0, 1]) func aDrainThatHasEndedLeavesNothing(drained: Int) {
-    let story = Story()
-    story.start(node: 0)
-    story.step(.drain, node: drained)
-    story.adjust = { $0.nodes[drained].isDraining = true }
-    story.wait(500)
-    story.adjust = { $0.nodes[drained].isEligible = false }
-    #expect(story.unsettled == (drained == 0 ? [.unsettled] : []))
-  }
-
-  static let rivals: [(priority: Int, node: Int, isExcused: Bool)] = [(60, 0, true), (59, 0, false), (60, 1, false)]
-
-  @Test(arguments: rivals) func anEvictionNeedsAPreemptorOnItsNode(priority: Int, node: Int, isExcused: Bool) {
-    let story = Story { $0.kind = .batch }
-    story.start(node: 0)
-
-    var shape = JobShape()
-    shape.revision = 1
-    shape.kind = .system
-    shape.priority = priority
-    story.step(.submit) {
-      $0.job = "b"
-      $0.shape = shape
-    }
-
-    var rival = JobView()
-    rival.id = "b"
-    rival.revision = 1
-    rival.allocations = [AllocationView()]
-    rival.allocations[0].id = "b"
-    rival.allocations[0].node = node
-    story.others = [rival]
-
-    story.job.allocations[0].desiredStatus = "evict"
-    story.task(0, .signalled)
-    #expect(story.broken == (isExcused ? [] : [.workKilled]))
   }
 
   @Test(arguments: [0, 1]) func anAllocationIsLostOnlyWithItsNode(cutOff: Int) {

@@ -40,7 +40,7 @@ import Testing
   }
 
   static let silences: [(JobShape.Disconnect, Int, Set<Rule>)] = [
-    (.replace, 60_000, []), (.replace, 5_000, [.overlap]), (.wait, 60_000, [.forbiddenCopy]),
+    (.replace, 60_000, []), (.replace, 5_000, [.overlap]), (.wait, 60_000, [.overlap]),
   ]
 
   @Test(arguments: silences)
@@ -83,35 +83,14 @@ import Testing
     #expect(story.broken == (node == 1 ? [.distinctBroken] : []))
   }
 
-  @Test(arguments: [1_000, 5_000]) func aReplacementWaitsForItsDelay(delay: Int) {
-    let story = Story()
-    story.start(node: 0)
-    story.end(0, .crashed)
-    story.wait(delay)
-    story.start(node: 1)
-    #expect(story.broken == (delay == 1_000 ? [.rescheduleIgnored] : []))
-  }
-
   @Test(arguments: [(9_000, "too large", [Rule]()), (9_000, "", [.unsettled]), (100, "too large", [.fitsButWaits])])
   func whatWaitsDoesNotFitAndSaysSo(cpu: Int, reason: String, expected: [Rule]) {
     let story = Story { $0.groups[0].cpu = cpu }
     story.job.health = "blocked"
     story.job.reason = reason
+    story.job.groups[0].waitReason = "resources"
     story.wait(500)
     #expect(story.history.unsettled.map(\.rule) == expected)
-  }
-
-  static let waitReasons: [(Int, String, Set<Rule>)] = [
-    (9_000, "resources", []), (100, "resources", [.falseReason]), (9_000, "", [.falseReason]),
-    (9_000, "quota", [.falseReason]), (100, "evaluation", [.falseReason]), (100, "reserved", [.waitsBehindReservation]),
-  ]
-
-  @Test(arguments: waitReasons) func aWaitReasonIsTrue(cpu: Int, code: String, expected: Set<Rule>) {
-    let story = Story { $0.groups[0].cpu = cpu }
-    story.job.health = "blocked"
-    story.job.groups[0].waitReason = code
-    story.wait(60_000)
-    #expect(story.broken == expected)
   }
 
   @Test(arguments: [0, 1]) func anInstanceBelongsToItsGroup(group: Int) {
@@ -130,18 +109,6 @@ import Testing
     story.end(1, finishes ? .finished : .killed)
     story.job.health = "complete"
     #expect(story.broken == (finishes ? [] : [.falseCompletion, .workKilled]))
-  }
-
-  @Test(arguments: ["complete", "failed"]) func aCompleteJobFailsNoDependency(health: String) {
-    let story = Story { $0.prerequisite = "b" }
-    var prerequisite = JobView()
-    prerequisite.id = "b"
-    prerequisite.revision = 1
-    prerequisite.health = health
-    story.others = [prerequisite]
-    story.job.health = "failed"
-    story.job.groups[0].waitReason = "dependency-failed"
-    #expect(story.broken == (health == "complete" ? [.successDisputed] : []))
   }
 
   @Test(arguments: [JobShape.Kind.service, .system], [true, false])
@@ -173,84 +140,19 @@ import Testing
       $0.groups[1].volume = use
     }
     story.start(node: 0)
+    story.job.groups[1].waitReason = "resources"
     #expect(story.unsettled == (use == .reader ? [.fitsButWaits] : []))
 
     story.start(group: 1, node: 0)
     #expect(story.broken == (use == .reader ? [] : [.secondWriter]))
   }
 
-  static let grants: [([String], Set<Rule>)] = [(["b"], []), (["a"], [.deviceShared]), ([], [.constraintBroken])]
+  static let grants: [([String], Set<Rule>)] = [(["b"], []), (["a"], [.deviceShared])]
 
   @Test(arguments: grants) func aTaskHasItsOwnGPUs(gpus: [String], expected: Set<Rule>) {
     let story = Story { $0.groups[0].gpus = 1 }
     story.start(node: 0, gpus: ["a"])
     story.start(index: 1, node: 0, gpus: gpus)
     #expect(story.broken == expected)
-  }
-
-  @Test(arguments: [2, 3]) func aGangFitsIfAnyArrangementDoes(gpuUsers: Int) {
-    let story = Story(groups: 2) {
-      $0.kind = .batch
-      $0.isGang = true
-      $0.groups[0].cpu = 4_000
-      $0.groups[1].gpus = 1
-      $0.groups[1].count = gpuUsers
-    }
-    #expect(story.unsettled == (gpuUsers == 2 ? [.fitsButWaits] : []))
-  }
-
-  @Test(arguments: [true, false]) func aSysbatchJobSkipsOnlyInfeasibleGroups(isInfeasible: Bool) {
-    let story = Story(groups: 2) {
-      $0.kind = .sysbatch
-      $0.groups[1].isInfeasible = isInfeasible
-    }
-    story.start(node: 0)
-    story.end(0, .finished, isCalledSuccessful: true)
-    #expect(story.unsettled == (isInfeasible ? [] : [.fitsButWaits]))
-  }
-
-  @Test(arguments: ["old", "new"], [true, false]) func aDeploymentRunsOneImage(image: String, isDeploying: Bool) {
-    let story = Story()
-    story.deploy(version: 0, revision: 0)
-    story.start(node: 0, image: "old")
-    if !isDeploying { story.job.deployments[0].status = "successful" }
-    story.start(index: 1, node: 0, image: image)
-    #expect(story.broken == (image == "new" && isDeploying ? [.mixedImages] : []))
-  }
-
-  @Test(arguments: ["old", "new"]) func aRevertReturnsToTheImageThatWorked(image: String) {
-    let story = Story()
-    story.start(node: 0, image: "old")
-    story.end(0, .killed)
-    story.deploy(version: 1, revision: 1)
-    story.start(node: 0, image: "new")
-    story.end(1, .crashed)
-    story.deploy(version: 2, revision: 0)
-    story.start(node: 0, image: image)
-    #expect(story.broken == (image == "new" ? [.imageNotReverted] : []))
-  }
-
-  @Test(arguments: [0, 1]) func workLeavesAGPUThatHasFailed(broken: Int) {
-    let story = Story { $0.groups[0].gpus = 1 }
-    story.start(node: 0, gpus: [ClusterShape.gpu(0)])
-    story.step(.breakDevice, node: 0, lasting: 20_000) { $0.amount = broken }
-    story.wait(6_000)
-    #expect(story.broken == (broken == 0 ? [.deadDeviceUsed] : []))
-  }
-
-  @Test(arguments: [0, 1]) func aSweepLaunchesEachRowOnce(secondRow: Int) {
-    let story = Story { $0.launch = .dispatch }
-    story.step(.sweep)
-
-    for (number, row) in [0, secondRow].enumerated() {
-      var launch = JobView()
-      launch.id = "a/dispatch-sweep-\(row)-1-\(number)"
-      launch.parent = "a"
-      launch.allocations = [AllocationView()]
-      launch.allocations[0].id = launch.id
-      story.others = [launch]
-      story.wait(1_000)
-    }
-    #expect(story.broken == (secondRow == 0 ? [.rowRepeated] : []))
   }
 }

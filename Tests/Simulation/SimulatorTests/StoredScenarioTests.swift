@@ -13,7 +13,10 @@ import Testing
   private func play(_ path: String) throws -> CombinedRun {
     let stored = try StoredScenario(text: text(of: path))
     try #require(!stored.scenario.steps.isEmpty)
-    return CombinedRun(stored.scenario, seed: stored.seed)
+
+    let run = CombinedRun(stored.scenario, seed: stored.seed)
+    #expect(run.outcome == stored.outcome ?? run.outcome)
+    return run
   }
 
   @Test(arguments: try fileNames(in: "\(Programs.packageFolder)/\(Self.regressions)"))

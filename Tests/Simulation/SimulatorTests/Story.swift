@@ -8,8 +8,6 @@ final class Story {
   var now = 0
   /// Completes each view.
   var adjust: (inout ClusterView) -> Void = { _ in }
-  /// What the templates of new tasks render.
-  var value: Int?
 
   init(groups: Int = 1, quota: Int = 0, _ configure: (inout JobShape) -> Void = { _ in }) {
     var cluster = ClusterShape()
@@ -131,7 +129,6 @@ final class Story {
     task.token = token
     task.devices = gpus
     task.image = image
-    task.value = value
     history.add(task)
   }
 

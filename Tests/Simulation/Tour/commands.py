@@ -82,7 +82,6 @@ class Commands:
             if isinstance(error, Refusal) and step["Action"] == "submit":
                 raise
             print(f"  at {self._history.now()} ms, {step['Action']}: {error}")
-            step["PlanFits"] = None
             return not isinstance(error, Refusal | ConnectionRefusedError)
         return True
 
@@ -92,8 +91,6 @@ class Commands:
         match step["Action"]:
             case "submit":
                 body = {"Job": self._jobs[step["Shape"]["Revision"]]}
-                with contextlib.suppress(*FAILURES):
-                    step["PlanFits"] = not api.put(f"{job}/plan", body)["FailedTGAllocs"]
                 if self._cluster.is_nomad:
                     return lambda: api.put("jobs", body)
                 return lambda: self._terminal.submit(api, step["Shape"], body["Job"], step["Time"])

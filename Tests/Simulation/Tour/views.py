@@ -117,7 +117,6 @@ def _allocation(stub: Record, detail: Record) -> Record:
         "DesiredStatus": stub["DesiredStatus"],
         "ClientStatus": stub["ClientStatus"],
         "HasSucceeded": _has_succeeded(stub),
-        "IsJudged": (stub.get("DeploymentStatus") or {}).get("Healthy") is not None,
         "IsCanary": (stub.get("DeploymentStatus") or {}).get("Canary", False),
         "IsStandby": stub.get("Standby", False),
         "CreateIndex": stub["CreateIndex"],

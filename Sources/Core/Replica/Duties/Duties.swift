@@ -44,6 +44,8 @@ package struct Duties: Sendable {
     self.random = random
   }
 
+  package mutating func forceGarbageCollection() { garbage.force() }
+
   /// Takes over with the state as it is.
   package mutating func begin(_ whole: State, now: Timestamp) {
     let state: StateReader = whole.reader
@@ -164,7 +166,8 @@ package struct Duties: Sendable {
     if let cause = result.deploymentFailure, let deployment = cluster.state.reader.currentDeployment(ofJob: job),
       deployment.isActive
     {
-      return .propose(DeploymentWatch.failure(of: deployment, because: cause, DryRun(cluster, queue: queue), random: &random))
+      return .propose(
+        DeploymentWatch.failure(of: deployment, because: cause, DryRun(cluster, queue: queue), random: &random))
     }
 
     switch queue.record(result, of: attempt, cluster.state.reader) {

@@ -111,12 +111,8 @@ package final class ClusterHistory {
 
   /// Whether a task can serve with a value of its template.
   package func isValid(_ value: Int, at time: Milliseconds) -> Bool {
-    highestAmount(of: .revokeOlderValues, by: time) <= value && hasBeenValid(value, by: time)
-  }
-
-  /// The same, but the value may have been revoked since.
-  func hasBeenValid(_ value: Int, by time: Milliseconds) -> Bool {
-    value >= 0 && value <= highestAmount(of: .acceptValue, by: time)
+    max(highestAmount(of: .revokeOlderValues, by: time), 0) <= value
+      && value <= highestAmount(of: .acceptValue, by: time)
   }
 
   private func highestAmount(of action: Action, by time: Milliseconds) -> Int {

@@ -27,7 +27,6 @@ package struct ClusterView: Record {
 
   func job(_ id: String) -> JobView? { jobs.first { $0.id == id } }
   func node(_ number: Int) -> NodeView? { nodes.first { $0.number == number } }
-  func launches(of parent: String) -> [JobView] { jobs.filter { $0.parent == parent } }
 }
 
 package struct NodeView: Record {
@@ -83,16 +82,10 @@ package struct JobView: Record {
     v.field(12, "Deployments", &deployments)
   }
 
-  /// For a launch of a sweep, the start of its ID that names the job and the row: `JOB/dispatch-sweep-ROW`.
-  var sweepRow: String? {
-    id.hasPrefix("\(parent)/dispatch-sweep-") ? id.split(separator: "-").prefix(3).joined(separator: "-") : nil
-  }
-
   var live: [AllocationView] { allocations.filter(\.isLive) }
   var deployment: DeploymentView? { deployments.last { $0.version == version } }
 
   func count(of group: Int) -> Int { groups.first { $0.number == group }?.count ?? 0 }
-  func waitReason(of group: Int) -> String { groups.first { $0.number == group }?.waitReason ?? "" }
   func allocations(of group: Int) -> [AllocationView] { allocations.filter { $0.group == group } }
   func live(of group: Int) -> [AllocationView] { allocations.filter { $0.group == group && $0.isLive } }
 
@@ -132,13 +125,6 @@ package struct AllocationView: Record {
   package var hasSucceeded: Bool = false
   package var isCanary: Bool = false
   package var isStandby: Bool = false
-  /// The API has the verdict on its `min_healthy_time`.
-  package var isJudged: Bool = false
-  /// As on a node that a system job's deployment does not wait for.
-  package var isOutsideDeployment: Bool = false
-  /// It has been asked to move, and whether a rebalancing has asked.
-  package var isMoving: Bool = false
-  package var isRebalanced: Bool = false
   /// It has ended, and its instance keeps its disk.
   package var keepsDisk: Bool = false
   /// The same for all that one plan has placed.
@@ -159,10 +145,6 @@ package struct AllocationView: Record {
     v.field(10, "IsStandby", &isStandby)
     v.field(11, "Group", &group)
     v.field(12, "CreateIndex", &createIndex)
-    v.field(13, "IsOutsideDeployment", &isOutsideDeployment)
-    v.field(14, "IsJudged", &isJudged)
-    v.field(15, "IsMoving", &isMoving)
-    v.field(16, "IsRebalanced", &isRebalanced)
     v.field(20, "KeepsDisk", &keepsDisk)
   }
 

@@ -18,28 +18,6 @@ extension ClusterHistory {
     excuses(.snapshotRestored, if: !steps([.restoreSnapshot], from: start, to: end).isEmpty)
   }
 
-  /// Whether a restore may explain what has happened between an allocation and its successor. It does not once the servers
-  /// have heard from the allocation's node again, and had it running as the only copy of its instance.
-  func wasUpsetByRestore(_ old: AllocationLife, before new: AllocationLife, by time: Milliseconds) -> Bool {
-    guard let restore = steps([.restoreSnapshot], from: old.placedAfter, to: time).map(\.until).max() else {
-      return false
-    }
-
-    let first = old.first
-    let wasConfirmed = views.contains { view in
-      guard view.time > restore, view.time <= min(new === old ? time : new.placedAfter, time) else { return false }
-
-      let heard = horizon(at: view.time)
-      let copies = view.job(old.job.id)?.allocations(of: first.group).filter {
-        !$0.hasEnded && $0.index == first.index && ($0.node == first.node || !shape(of: old.job).isOnEveryNode)
-      }
-      return heard > restore && copies?.map(\.id) == [first.id] && copies?.first?.isLive == true
-        && runs(of: first.id).contains { $0.start.time < heard && $0.endedAt > view.time }
-        && !wasCutOff(first.node, from: heard, to: view.time)
-    }
-    return excuses(.snapshotRestored, if: !wasConfirmed)
-  }
-
   /// Whether the wall clock of the servers, or of this node, was wrong.
   func wasClockWrong(on node: Int, from start: Milliseconds, to end: Milliseconds) -> Bool {
     excuses(.wrongClock, if: steps([.stepClock], from: start, to: end).contains { $0.node == nil || $0.node == node })
@@ -140,34 +118,15 @@ extension ClusterHistory {
     return excuses(
       .forcedMove,
       if: isPastDrainDeadline(allocation, at: time) || wasTarget(allocation, of: [.stopAllocation], by: time))
-      || excuses(.preempted, if: isEvicted && hasPreemptor(allocation))
+      || excuses(.preempted, if: isEvicted)
       || excuses(.restartRequested, if: isRestarted)
       || excuses(.jobStopped, if: wasCommanded([.stop, .purge], allocation, by: time))
-      || excuses(.deviceFailed, if: lastRun.map { !deviceFaults(of: $0, by: time).isEmpty } ?? false)
-      || excuses(.hostShutdown, if: steps([.shutDown], from: time, to: time).contains { $0.node == node })
+      || excuses(.hostFailed, if: lastRun.map { !deviceFaults(of: $0, by: time).isEmpty } ?? false)
+      || excuses(.hostFailed, if: steps([.shutDown], from: time, to: time).contains { $0.node == node })
       || excuses(.nodeLost, if: (isGivenUp || isDisconnected) && wasNodeSilent(allocation, by: time))
       || excuses(.nodeLost, if: wasLost(node, from: time - cluster.latency, to: time))
-      || excuses(.stopOnClient, if: stopsWithoutServers && wasCutOff(node, from: time, to: time))
+      || excuses(.nodeLost, if: stopsWithoutServers && wasCutOff(node, from: time, to: time))
       || wasRestored(from: isForgotten ? allocation.placedAfter : recent, to: time)
-  }
-
-  /// The API's word that an allocation was evicted counts only if a job that may preempt it has got its node.
-  private func hasPreemptor(_ victim: AllocationLife) -> Bool {
-    func mayPreempt(_ rival: JobShape) -> Bool {
-      let lead = rival.priority - shape(of: victim.job).priority
-      return lead >= ClusterShape.leastLeadToPreempt && (cluster.preempts || rival.kind == .system)
-    }
-
-    let time = victim.stoppedAt
-    let hasCome = allocations.contains {
-      $0.first.node == victim.first.node && $0.placedAfter <= time && $0.placedBy >= time - cluster.latency
-        && mayPreempt(shape(of: $0.job))
-    }
-    if hasCome { return true }
-
-    let purged = steps([.purge], from: horizon(at: time), to: time).map(\.job)
-    let wasPurged = steps.contains { purged.contains($0.job) && $0.shape.map(mayPreempt) == true }
-    return excuses(.betweenViews, if: wasPurged) || wasRestored(from: victim.placedAfter, to: time)
   }
 
   /// The API's word that an allocation is lost or unknown counts only if something has kept its node from being heard.

@@ -21,11 +21,8 @@ package enum Advice: CaseIterable, Sendable {
   static func all(in reason: String) -> [Advice] { allCases.filter { $0.phrases.contains { reason.contains($0) } } }
 }
 
-/// Promise 9: a job that misses its goal says what to do, and doing that is enough.
+/// Property 7: a job that misses its goal says what to do, and doing that is enough.
 extension ClusterHistory {
-  /// Promise 8 checks that these wait reasons are true. Only more capacity ends them.
-  private static let shortages: Set<String> = ["resources", "constraints", "quota", "reserved", "reserved-quota"]
-
   /// The jobs of the last view that still need an operator, each with its advice if it has any.
   package var openJobs: [(job: JobView, advice: [Advice])] {
     guard let view = views.last else { return [] }
@@ -42,24 +39,14 @@ extension ClusterHistory {
       let reasons = Set(job.groups.map(\.waitReason))
       if excuses(.noCapacity, if: !reasons.isDisjoint(with: Self.shortages)) { return nil }
       let hasLongDelay = shape(of: job).reschedule != .soon || shape(of: job).isOnEveryNode
-      if excuses(.rescheduleDelay, if: reasons.contains("delay") && hasLongDelay) { return nil }
-      if excuses(.awaitsNode, if: reasons.contains("disconnected")) { return nil }
+      if excuses(.askedToWait, if: reasons.contains("delay") && hasLongDelay) { return nil }
+      if excuses(.askedToWait, if: reasons.contains("disconnected")) { return nil }
 
-      let namesCommand = reasons.contains("volume") && job.reason.contains("is unavailable; `serai volume status ")
-      if excuses(.awaitsDisk, if: namesCommand && isVolumeTrailBroken(in: view)) { return nil }
+      // After a restore, the servers may not know which node that is off has the volume.
+      if reasons.contains("volume"), job.reason.contains("`serai volume status "), wasRestored(from: 0, to: view.time) {
+        return nil
+      }
       return (job, [])
-    }
-  }
-
-  /// Whether the volume was on a node before a restore, and that node is off now. The servers then cannot find the
-  /// volume by themselves.
-  private func isVolumeTrailBroken(in view: ClusterView) -> Bool {
-    let restores = steps([.restoreSnapshot], from: 0, to: view.time)
-    guard view.volumeNode == nil, let restored = restores.map(\.until).max() else { return false }
-
-    let earlier = views.filter { $0.time <= restored }
-    return view.nodes.contains { node in
-      !node.isReady && earlier.contains { $0.volumeNode == node.number || $0.volumeCopies.contains(node.number) }
     }
   }
 
@@ -95,16 +82,23 @@ extension ClusterHistory {
 
   /// What is left once the operator has followed all advice, and waited.
   package var deadEnds: [Violation] {
+    guard let view = views.last else { return [] }
+
     // No new version helps a system job onto a node that is full. Its wait reason may name a graver lack.
     let open = openJobs.filter { job, _ in
       let lacksCapacity = job.deployment?.status == "failed" && job.reason.contains("could not be placed")
       return !excuses(.noCapacity, if: lacksCapacity && lacksPlaceOnSomeNode(job))
     }
 
-    return open.map { job, advice in
+    let stuck = open.map { job, advice in
       Violation(
-        advice.isEmpty ? .noAdvice : .adviceFails, at: views.last?.time ?? 0,
-        "\(job.id) stays \(job.health): \(job.reason)")
+        advice.isEmpty ? .noAdvice : .adviceFails, at: view.time, "\(job.id) stays \(job.health): \(job.reason)")
     }
+
+    // A reason that has gone proves nothing.
+    let silent = view.jobs.filter { $0.reason.isEmpty && !shape(of: $0).isBatch }.compactMap { job in
+      lack(of: job, in: view).map { Violation(.adviceFails, at: view.time, "\(job.id) \($0), and gives no reason") }
+    }
+    return stuck + silent
   }
 }

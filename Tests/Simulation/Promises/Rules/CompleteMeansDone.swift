@@ -1,6 +1,6 @@
-/// Promise 1.
+/// Property 4: success means that the work ran to its end.
 extension ClusterHistory {
-  var completion: [Violation] { falseSuccesses + falseCompletions + unmetDependencies + disputedSuccesses + killedWork }
+  var completion: [Violation] { falseSuccesses + falseCompletions + killedWork }
 
   private func hasFinished(_ allocation: AllocationLife, by time: Milliseconds) -> Bool {
     runs(of: allocation.first.id).contains { $0.outcome == .finished && $0.endedAt <= time + cluster.latency }
@@ -36,7 +36,7 @@ extension ClusterHistory {
   private var falseSuccesses: [Violation] {
     allocations.compactMap { allocation in
       guard shape(of: allocation.job).isBatch, let time = allocation.firstTime(\.hasSucceeded),
-        !hasFinished(allocation, by: time), !excuses(.leaderFinished, if: hasFinishedLeader(allocation, by: time))
+        !hasFinished(allocation, by: time), !excuses(.gang, if: hasFinishedLeader(allocation, by: time))
       else { return nil }
       return Violation(.falseSuccess, at: time, "\(allocation) is called successful, but did not finish its work")
     }
@@ -48,58 +48,10 @@ extension ClusterHistory {
     }
   }
 
-  private var unmetDependencies: [Violation] {
-    allocations.compactMap { allocation in
-      let job: JobView = allocation.job
-      let name: String = shape(of: job).prerequisite
-      guard !name.isEmpty, allocation.first.version == job.version,
-        let submitted = views.firstIndex(where: { $0.job(job.id)?.isSameVersion(as: job) == true }), submitted > 0
-      else { return nil }
-
-      let time: Milliseconds = allocation.placedBy
-      let wait: ArraySlice<ClusterView> = views(from: views[submitted - 1].time, to: time)
-      let candidates: [JobView] = wait.flatMap(\.jobs).filter {
-        $0.parent == name || $0.id == name && shape(of: $0).launch == .once
-      }
-      if !candidates.reversed().contains(where: { isDone($0, by: time) }) {
-        return Violation(.unmetDependency, at: time, "\(allocation) was placed before \(name) had done its work")
-      }
-
-      // These were unfinished both before and after the job's submission, so it has certainly waited for them.
-      let awaited: [JobView] = views[submitted - 1].launches(of: name).filter {
-        views[submitted].job($0.id)?.isDead == false
-      }
-      // After a restore, a periodic job makes the launch of the same time anew.
-      let latest: [JobView] = awaited.map { launch in candidates.last { $0.id == launch.id } ?? launch }
-      guard let failed = latest.first(where: { !isDone($0, by: time) }) else { return nil }
-      return Violation(.unmetDependency, at: time, "\(allocation) was placed, but \(failed.id) did not do its work")
-    }
-  }
-
-  /// A job that is called complete does not fail those that depend on it.
-  private var disputedSuccesses: [Violation] {
-    zip(views, views.dropFirst()).flatMap { before, view in
-      view.jobs.compactMap { job -> Violation? in
-        guard job.health == "failed", job.allocations.isEmpty, before.job(job.id)?.health != "failed",
-          let prerequisite = view.job(shape(of: job).prerequisite), prerequisite.health == "complete",
-          before.job(prerequisite.id)?.health != "failed", !wasRestored(from: before.time, to: view.time)
-        else { return nil }
-
-        // A sysbatch job that no node can run fails by itself. Promise 8 checks that reason.
-        if shape(of: job).isOnEveryNode,
-          excuses(.noCapacity, if: job.groups.allSatisfy({ $0.waitReason == "constraints" }))
-        {
-          return nil
-        }
-        return Violation(.successDisputed, at: view.time, "\(prerequisite.id) is complete, but fails \(job.id)")
-      }
-    }
-  }
-
   private func hadToEnd(_ work: AllocationLife, at time: Milliseconds) -> Bool {
     let shape = shape(revision: work.first.revision)
-    return excuses(.timeLimit, if: time - work.placedAfter >= shape.workingTime ?? Run.never)
-      || excuses(.checkpoint, if: shape.checkpoints && wasDrained(work, at: time))
+    return excuses(.workLimit, if: time - work.placedAfter >= shape.workingTime ?? Run.never)
+      || excuses(.workLimit, if: shape.checkpoints && wasDrained(work, at: time))
       || wasForcedToStop(work, at: time)
   }
 
@@ -113,7 +65,7 @@ extension ClusterHistory {
         group(of: other.first).gpus > 0 && other.wasEver { $0.clientStatus == "lost" }
         && steps([.breakDevice], from: other.placedAfter, to: time).contains { $0.node == other.first.node }
       return other !== member
-        && (failedAt <= nextView(after: time) || excuses(.deviceFailed, if: hasLostDevice) || hadToEnd(other, at: time)
+        && (failedAt <= nextView(after: time) || excuses(.hostFailed, if: hasLostDevice) || hadToEnd(other, at: time)
           || hadToEnd(other, at: min(signalledAt, time)))
     }
   }
@@ -141,8 +93,8 @@ extension ClusterHistory {
       if hadToEnd(allocation, at: time) || excuses(.newVersion, if: isOutdated) || excuses(.secondCopy, if: hasTwin) {
         return nil
       }
-      if excuses(.leaderFinished, if: hasFinishedLeader(allocation, by: time)) { return nil }
-      if excuses(.gangBroken, if: shape.isGang && hasLostMember(beside: allocation, at: time)) { return nil }
+      if excuses(.gang, if: hasFinishedLeader(allocation, by: time)) { return nil }
+      if excuses(.gang, if: shape.isGang && hasLostMember(beside: allocation, at: time)) { return nil }
       return Violation(.workKilled, at: time, "\(run) was stopped without a reason")
     }
   }

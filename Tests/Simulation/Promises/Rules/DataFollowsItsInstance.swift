@@ -1,6 +1,19 @@
-/// Promise 5.
+/// Property 5.
 extension ClusterHistory {
-  var data: [Violation] {
+  var data: [Violation] { lostWrites + volumesLeftBehind }
+
+  /// A volume changes its node only after its users have stopped.
+  private var volumesLeftBehind: [Violation] {
+    runs.filter { group(of: $0).volume == .movable }.compactMap { run in
+      let moved = views.first { view in
+        guard (run.start.time..<run.endedAt).contains(view.time), let holder = view.volumeNode else { return false }
+        return holder != run.start.node && !wasRestored(from: 0, to: view.time)
+      }
+      return moved.map { Violation(.volumeLeftBehind, at: $0.time, "\(run) runs, but its volume is on another node") }
+    }
+  }
+
+  private var lostWrites: [Violation] {
     runsByInstance.flatMap { all in
       // A canary has a disk of its own, which becomes the instance's if it is promoted.
       let runs: [Run] = all.filter { !excuses(.canary, if: allocation(of: $0)?.last.isCanary != false) }
@@ -10,9 +23,7 @@ extension ClusterHistory {
         else { return nil }
 
         let rule: Rule = run.start.token.isEmpty ? .dataLost : .staleData
-        return Violation(
-          rule, at: run.start.time,
-          "\(run) lacks the last write of \(writer)" + circumstances(of: writer, at: run.start.time))
+        return Violation(rule, at: run.start.time, "\(run) lacks the last write of \(writer)")
       }
     }
   }
@@ -25,39 +36,6 @@ extension ClusterHistory {
 
     let promoted: Milliseconds = old.firstTime { !$0.isCanary } ?? Run.never
     return old === new || !excuses(.canary, if: old.first.isCanary && promoted > new.placedBy)
-  }
-
-  /// Whether an instance of a group has to stay on a node that cannot take it.
-  func waitsForDisk(_ group: Int, of job: JobView, in view: ClusterView) -> Bool {
-    let shape: JobShape = shape(of: job)
-    guard shape.disk == .sticky, job.waitReason(of: group) == "disk" else { return false }
-
-    let own: [AllocationView] = job.allocations(of: group)
-    guard shape.requiresDisk else { return own.contains { !$0.isLive && !$0.hasEnded } }
-
-    // The sums know only the current version.
-    let fitting: [Int] = nodes(fitting: group, of: job, in: view)
-    return own.contains { old in
-      let isPlaced: Bool = own.contains {
-        $0.index == old.index && $0.isLive && $0.version == job.version && view.node($0.node)?.takesWork == true
-      }
-      return !isPlaced && (!fitting.contains(old.node) || old.version != job.version)
-    }
-  }
-
-  /// Whether an allocation requires data whose node is off.
-  func lacksRequiredDisk(_ allocation: AllocationView, of job: JobView, in view: ClusterView) -> Bool {
-    let hasStarted: Bool = runs(of: allocation.id).contains { $0.start.time <= view.time }
-    guard shape(of: job).requiresDisk, !hasStarted, !job.reason.isEmpty else { return false }
-
-    // A restore makes the nodes delete the allocations that it has forgotten.
-    let first: Milliseconds? = allocations.first {
-      $0.job.id == job.id && $0.first.group == allocation.group && $0.first.index == allocation.index
-    }?.placedAfter
-    return wasRestored(from: first ?? view.time, to: view.time)
-      || job.allocations(of: allocation.group).contains {
-        $0.index == allocation.index && view.node($0.node)?.isReady != true
-      }
   }
 
   /// Whether an allocation between the two, whose main task never wrote, may have taken the disk to a node that was lost, or
@@ -120,7 +98,7 @@ extension ClusterHistory {
       $0.job(old.job.id).map { $0.isStopped || $0.count(of: run.start.group) <= run.start.index } ?? true
     }
     if excuses(.secondCopy, if: isForked || new.placedBy < old.placedBy) || excuses(.scaledAway, if: wasRemoved)
-      || wasUpsetByRestore(old, before: new, by: time)
+      || wasRestored(from: old.placedAfter, to: time)
     {
       return false
     }
@@ -129,7 +107,7 @@ extension ClusterHistory {
       view.job(new.job.id).map { shape(of: $0).requiresDisk } ?? true
     }
     if shape(of: run).requiresDisk, isStillRequired { return true }
-    if excuses(.diskLost, if: wasLostOnTheWay(from: old, to: new, by: time)) { return false }
+    if excuses(.nodeLost, if: wasLostOnTheWay(from: old, to: new, by: time)) { return false }
     if run.start.node == writer.start.node { return true }
 
     // A complete drain tells the operator that the node may be turned off, so that is no excuse.
@@ -139,6 +117,6 @@ extension ClusterHistory {
         && !(new.placedBy < $0.time && wasLost(source, from: new.placedAfter, to: new.placedBy))
     }
     if excuses(.diskOnlySticky, if: shape(of: run).disk == .sticky) { return false }
-    return wasRetired || !excuses(.diskLost, if: wasLost(source, from: new.placedAfter, to: time))
+    return wasRetired || !excuses(.nodeLost, if: wasLost(source, from: new.placedAfter, to: time))
   }
 }

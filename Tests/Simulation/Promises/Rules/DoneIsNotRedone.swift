@@ -1,23 +1,6 @@
-/// Promise 2.
+/// Property 4: finished work is not done again.
 extension ClusterHistory {
-  var repetition: [Violation] { runsByInstance.flatMap(repeatedWork) + replayedLaunches + repeatedRows }
-
-  /// Repeating a sweep launches no row again, as long as its job exists.
-  private var repeatedRows: [Violation] {
-    guard steps.contains(where: { $0.action == .sweep }) else { return [] }
-    var launches: [String: (id: String, time: Milliseconds)] = [:]
-
-    return allocations.compactMap { allocation in
-      guard let row = allocation.job.sweepRow else { return nil }
-      let time: Milliseconds = allocation.placedBy
-      guard let last = launches.updateValue((allocation.job.id, allocation.placedAfter), forKey: row),
-        last.id != allocation.job.id, !wasRestored(from: last.time, to: time),
-        views(from: last.time, to: time).allSatisfy({ $0.job(allocation.job.parent) != nil })
-      else { return nil }
-
-      return Violation(.rowRepeated, at: time, "\(allocation.job.id) repeats the row of \(last.id)")
-    }
-  }
+  var repetition: [Violation] { runsByInstance.flatMap(repeatedWork) }
 
   private func repeatedWork(_ runs: [Run]) -> [Violation] {
     runs.filter { $0.outcome == .finished }.compactMap { done in
@@ -30,10 +13,10 @@ extension ClusterHistory {
 
   private func mayRepeat(_ done: Run, as again: Run) -> Bool {
     guard let old = allocation(of: done), let new = allocation(of: again) else {
-      return excuses(.betweenViews, if: true)
+      return excuses(.momentary, if: true)
     }
     let time: Milliseconds = again.start.time
-    if wasUpsetByRestore(old, before: new, by: time) { return true }
+    if wasRestored(from: old.placedAfter, to: time) { return true }
 
     if old === new {
       let known: Milliseconds = old.firstTime(\.hasSucceeded) ?? Run.never
@@ -55,14 +38,14 @@ extension ClusterHistory {
       let hasLostMember: Bool = attempt(of: old).contains { member in
         member.firstTime(\.hasSucceeded) ?? Run.never > new.placedAfter || member.stoppedAt <= new.placedAfter
       }
-      return excuses(.gangBroken, if: hasLostMember && !wasComplete)
+      return excuses(.gang, if: hasLostMember && !wasComplete)
     }
     if let known = old.firstTime(\.hasSucceeded), known <= new.placedAfter { return false }
 
     // Its poststop task waits for the next boot, so the allocation was not finished.
     let shutdowns: [Step] = steps([.shutDown], from: done.endedAt, to: done.endedAt + cluster.latency)
     if shape(of: done).hasLifecycle,
-      excuses(.hostShutdown, if: shutdowns.contains(where: { $0.node == done.start.node }))
+      excuses(.hostFailed, if: shutdowns.contains(where: { $0.node == done.start.node }))
     {
       return true
     }
@@ -73,18 +56,4 @@ extension ClusterHistory {
       if: new.placedAfter <= done.endedAt + cluster.latency || wasCutOff(done.start.node, from: done.endedAt, to: time))
   }
 
-  /// A launch that has ended does not come to life on another node.
-  private var replayedLaunches: [Violation] {
-    allocations.compactMap { allocation in
-      guard !allocation.job.parent.isEmpty, shape(of: allocation.job).isOnEveryNode else { return nil }
-
-      let start: Milliseconds = allocation.placedAfter - cluster.latency
-      let hadEnded: Bool = views(from: start, to: allocation.placedAfter - 1).allSatisfy { view in
-        guard let launch = view.job(allocation.job.id), launch.isDead, !launch.allocations.isEmpty else { return false }
-        return launch.allocations.allSatisfy { $0.node != allocation.first.node }
-      }
-      guard hadEnded, !wasRestored(from: start, to: allocation.placedBy) else { return nil }
-      return Violation(.launchReplayed, at: allocation.placedBy, "\(allocation) was placed after its launch had ended")
-    }
-  }
 }

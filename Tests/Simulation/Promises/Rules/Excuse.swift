@@ -2,21 +2,14 @@
 package enum Excuse: String, CaseIterable, Sendable {
   // What an operator or a job has asked for.
   case forcedMove, restartRequested, jobStopped, scaledAway, newVersion, valuePromoted
-  case preempted, canary, overlapAllowed, timeLimit, checkpoint, leaderFinished
-  case gangBroken, stopOnClient, diskOnlySticky
+  case preempted, canary, overlapAllowed, workLimit, gang, diskOnlySticky
 
   // Faults.
-  case nodeLost, secondCopy, resultLost, diskLost, hostShutdown, deviceFailed
-  case agentDown, notYetHeard, noLeader, wrongClock, snapshotRestored
+  case nodeLost, secondCopy, resultLost, hostFailed, notYetHeard, wrongClock, snapshotRestored
 
-  // Rollouts.
-  case nodeWasDown, unplacedInstance, noRoomForOverlap, oldValueFails, alreadyMoving, noOtherVersion
-  case digestUnknown, failedElsewhere
-
-  // Waits.
-  case noCapacity, reservation, rescheduleDelay, awaitsNode, awaitsDisk, awaitsOtherJob
-  case deploymentHeld, valueFailed, budgetUsedUp, brokenProgram, workConcluded
+  // Rollouts and waits.
+  case nodeWasDown, unplacedInstance, noCapacity, askedToWait
 
   // Limits of the checker.
-  case backlog, betweenViews, momentary, mixedVersions, sysbatchWaits
+  case backlog, momentary
 }

@@ -1,26 +1,6 @@
-/// Promise 3.
+/// Property 6. `DecisionAudit` judges promotions and successes.
 extension ClusterHistory {
-  var health: [Violation] { falseHealth + prematureLosses + runs.compactMap(useOfDeadDevice) }
-
-  /// Work neither starts nor stays on a GPU with a fatal error, once its agent has had the time to tell the servers.
-  private func useOfDeadDevice(_ run: Run) -> Violation? {
-    for fault in deviceFaults(of: run, by: run.endedAt) {
-      let end: Milliseconds = min(fault.until, run.signalledAt ?? run.endedAt, views.last?.time ?? 0)
-      var start: Milliseconds = fault.time
-      var deadline: Milliseconds = max(start + cluster.heartbeat, run.start.time)
-
-      while deadline < end {
-        guard excuses(.notYetHeard, if: wasCutOff(run.start.node, from: start, to: deadline)) else {
-          return Violation(.deadDeviceUsed, at: deadline, "\(run) works on a GPU that has failed")
-        }
-        start = deadline
-        deadline += cluster.heartbeat
-      }
-    }
-    return nil
-  }
-
-  private var falseHealth: [Violation] {
+  var falseHealth: [Violation] {
     lasting(.falseHealth) { job, view in
       let kind: JobShape.Kind = shape(of: job).kind
       guard kind == .service || kind == .system else { return nil }
@@ -54,23 +34,4 @@ extension ClusterHistory {
     return unreported.time - cluster.latency
   }
 
-  /// After an outage of the servers, nodes have `failover_heartbeat_ttl` to return.
-  private var prematureLosses: [Violation] {
-    steps.filter { $0.action == .killServers && $0.until - $0.time > cluster.heartbeat }.compactMap { outage in
-      let end: Milliseconds = outage.until + cluster.failover - 2 * cluster.latency
-      let grace: ArraySlice<ClusterView> = views(from: outage.time, to: end).dropLast()
-
-      // These fell silent during the outage, and have not been heard since.
-      for fault in steps(Self.nodeFaults, from: outage.until, to: outage.until) where fault.time >= outage.time {
-        guard let node = fault.node,
-          !excuses(.nodeLost, if: wasCutOff(node, from: outage.time - cluster.heartbeat, to: outage.time - 1)),
-          let view = grace.first(where: { $0.time < fault.until && $0.node(node)?.status == "down" }),
-          !wasRestored(from: outage.time - cluster.heartbeat, to: view.time)
-        else { continue }
-        return Violation(
-          .lostTooEarly, at: view.time, "node \(node) is down \(view.time - outage.until) ms after an outage")
-      }
-      return nil
-    }
-  }
 }

@@ -1,4 +1,4 @@
-/// Promise 4.
+/// Property 3.
 extension ClusterHistory {
   var overlaps: [Violation] {
     runsByInstance.flatMap { runs in
@@ -20,7 +20,7 @@ extension ClusterHistory {
     // Either may be the replacement: a node that returns starts its tasks again.
     let replaced: AllocationLife = first.placedBy <= second.placedBy ? first : second
     let replacement: AllocationLife = replaced === first ? second : first
-    if wasUpsetByRestore(replaced, before: replacement, by: time) { return nil }
+    if wasRestored(from: replaced.placedAfter, to: time) { return nil }
 
     // What was given up with its node may still be stopping when its replacement is replaced.
     let givenUp: Milliseconds = replaced.firstTime { $0.clientStatus == "lost" } ?? Run.never
@@ -34,7 +34,6 @@ extension ClusterHistory {
     else {
       return nil
     }
-    let rule: Rule = replaced.stoppedAt <= time + cluster.latency ? .overlap : .forbiddenCopy
-    return Violation(rule, at: time, "\(new) starts beside \(old), although the job waits for a silent node")
+    return Violation(.overlap, at: time, "\(new) starts beside \(old), although the job waits for a silent node")
   }
 }

@@ -1,46 +1,24 @@
-/// The ways in which a promise of docs/jobs/promises.md can be broken.
+/// The ways in which one of the eight properties of docs/reference/testing.md can be broken.
 package enum Rule: String, CaseIterable, Sendable {
-  case falseSuccess, falseCompletion, unmetDependency, successDisputed, workKilled
-  case workRedone, launchReplayed, rowRepeated
-  case falseHealth, falseStatus, lostTooEarly, deadDeviceUsed
-  case deadCanaryPromoted, successWhileDown, successOnNoNode
-  case overlap, forbiddenCopy
-  case dataLost, staleData
-  case volumeLeftBehind
-  case outage, gapDespiteCanary, stoppedForMissingProgram, stoppedForMissingArtifact, haltedValueUsed, haltNeverEnds
-  case budgetExceeded, recoveryIgnored, brokenNodeNotCounted, countLoweredEarly, resizeBeyondBudget, scalingUndone
-  case constraintBroken, distinctBroken, quotaExceeded, tooManyRunning, timeLimitExceeded, rescheduleIgnored
-  case oldVersionRescheduleIgnored, rejectedVersion, stableVersionForgotten, systemUpdateFrozen
-  case deviceShared, secondWriter, mixedImages, imageNotReverted, leaderTooEarly
-  case brokenInvariant
-  case fitsButWaits, waitsBehindReservation, systemJobSkipsNode, falseReason, planDiffers
-  case instanceNotRestored, failedNodeReused, nodeBlocksUpdate, overlapWaitsForSick
-  case unsettled, periodicStopped, commandIgnored, soundVersionFails
-  case noAdvice, adviceFails, valueFrozen, goodValueHalted, failedMoveHidden, rebalanceNeverEnds
+  case constraintBroken, distinctBroken, quotaExceeded, deviceShared, secondWriter, brokenInvariant
+  case outage, budgetExceeded
+  case overlap
+  case falseSuccess, falseCompletion, workKilled, workRedone
+  case dataLost, staleData, volumeLeftBehind
+  case falseHealth, deadCanaryPromoted, successWhileDown
+  case unsettled, fitsButWaits, noAdvice, adviceFails
+  case restless, leaderDiffers
 
-  package var promise: Int {
+  package var property: Int {
     switch self {
-    case .falseSuccess, .falseCompletion, .unmetDependency, .successDisputed, .workKilled: 1
-    case .workRedone, .launchReplayed, .rowRepeated: 2
-    case .falseHealth, .falseStatus, .lostTooEarly, .deadDeviceUsed, .deadCanaryPromoted, .successWhileDown,
-      .successOnNoNode:
-      3
-    case .overlap, .forbiddenCopy: 4
+    case .constraintBroken, .distinctBroken, .quotaExceeded, .deviceShared, .secondWriter, .brokenInvariant: 1
+    case .outage, .budgetExceeded: 2
+    case .overlap: 3
+    case .falseSuccess, .falseCompletion, .workKilled, .workRedone: 4
     case .dataLost, .staleData, .volumeLeftBehind: 5
-    case .outage, .gapDespiteCanary, .stoppedForMissingProgram, .stoppedForMissingArtifact, .haltedValueUsed,
-      .haltNeverEnds, .budgetExceeded, .recoveryIgnored, .brokenNodeNotCounted, .countLoweredEarly,
-      .resizeBeyondBudget, .scalingUndone:
-      6
-    case .constraintBroken, .distinctBroken, .quotaExceeded, .tooManyRunning, .timeLimitExceeded, .rescheduleIgnored,
-      .oldVersionRescheduleIgnored, .rejectedVersion, .stableVersionForgotten, .systemUpdateFrozen, .deviceShared,
-      .secondWriter, .mixedImages, .imageNotReverted, .leaderTooEarly, .brokenInvariant:
-      7
-    case .fitsButWaits, .waitsBehindReservation, .systemJobSkipsNode, .falseReason, .planDiffers, .instanceNotRestored,
-      .failedNodeReused, .nodeBlocksUpdate, .overlapWaitsForSick:
-      8
-    case .unsettled, .periodicStopped, .noAdvice, .adviceFails, .valueFrozen, .goodValueHalted, .failedMoveHidden,
-      .rebalanceNeverEnds, .commandIgnored, .soundVersionFails:
-      9
+    case .falseHealth, .deadCanaryPromoted, .successWhileDown: 6
+    case .unsettled, .fitsButWaits, .noAdvice, .adviceFails: 7
+    case .restless, .leaderDiffers: 8
     }
   }
 
@@ -62,7 +40,7 @@ package struct Violation: Sendable, CustomStringConvertible {
   }
 
   package var isKnownFailure: Bool { Rule.knownFailures.contains(rule) }
-  package var description: String { "promise \(rule.promise) (\(rule)) at \(time) ms: \(text)" }
+  package var description: String { "property \(rule.property) (\(rule)) at \(time) ms: \(text)" }
 }
 
 extension ClusterHistory {
@@ -70,18 +48,8 @@ extension ClusterHistory {
   package var violations: [Violation] {
     // The cause of what happened just now may not be in any view yet.
     let end: Milliseconds = (views.last?.time ?? 0) - cluster.latency
-    return [
-      completion, repetition, health, overlaps, data, outages, jobRules, exclusiveUse, versions, images, waiting, moves,
-    ]
-    .flatMap(\.self).filter { $0.time <= end }.sorted { $0.time < $1.time }
-  }
-
-  /// For a message: what was done to a run's job and node in the ten seconds before.
-  func circumstances(of run: Run, at time: Milliseconds) -> String {
-    let recent: [Step] = steps(Action.allCases, from: time - 10_000, to: time).filter {
-      $0.job.isEmpty ? $0.node == nil || $0.node == run.start.node : $0.job == run.start.job
-    }
-    return recent.isEmpty ? "" : ", after " + recent.map(\.action.rawValue).joined(separator: ", ")
+    let found = limits + runs.compactMap(outage) + overlaps + completion + repetition + data + falseHealth
+    return found.filter { $0.time <= end }.sorted { $0.time < $1.time }
   }
 
   /// Reports, once, what `find` says of a job in every view for longer than the cluster needs to react.
@@ -100,7 +68,7 @@ extension ClusterHistory {
 
       for (text, key) in zip(texts, subjects) where !found.contains(where: { subject(of: $0.text) == key }) {
         let start: Milliseconds = since[key] ?? view.time
-        let hadLeader: Bool = !excuses(.noLeader, if: !steps(Self.serverFaults, from: start, to: view.time).isEmpty)
+        let hadLeader: Bool = !excuses(.momentary, if: !steps(Self.serverFaults, from: start, to: view.time).isEmpty)
         since[key] = hadLeader ? start : view.time
         guard hadLeader, !excuses(.momentary, if: view.time - start <= cluster.latency) else { continue }
         found.append(Violation(rule, at: start, text))

@@ -105,8 +105,6 @@ package struct Step: Record {
   package var shape: JobShape?
   /// Only in a history: the allocation that was hit.
   package var allocation: String = ""
-  /// Only in a history: whether `job plan` placed all of a job just before it was submitted; nil if it was not asked.
-  package var planFits: Bool?
 
   package init() {}
 
@@ -120,7 +118,6 @@ package struct Step: Record {
     v.field(7, "Amount", &amount)
     v.field(8, "Shape", &shape)
     v.field(9, "Allocation", &allocation)
-    v.field(10, "PlanFits", &planFits)
     v.field(11, "Group", &group)
   }
 }

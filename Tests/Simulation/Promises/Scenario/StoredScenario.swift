@@ -9,6 +9,9 @@ package struct StoredScenario: Record {
   /// Decides the timing, and what the steps leave open.
   package var seed: UInt64 = 0
   package var scenario: Scenario = .init()
+  /// How the jobs are to stand before the operator begins, as `ClusterHistory.outcome` says it. This is how a scenario pins
+  /// policy, which the checker does not know.
+  package var outcome: String?
 
   private static let timingsByRound: [Int] = [1, 1, 4]
 
@@ -18,6 +21,7 @@ package struct StoredScenario: Record {
     v.field(1, "Note", &note)
     v.field(2, "Seed", &seed)
     v.field(3, "Cluster", &scenario.cluster)
+    v.field(4, "Outcome", &outcome)
   }
 
   package init(text: String) throws {
@@ -64,5 +68,17 @@ package struct StoredScenario: Record {
     return fields.filter { !$0.hasPrefix("\"Action\"") }.reduce(json) { text, field in
       text.replacing("\(field),", with: "").replacing(",\(field)}", with: "}")
     }
+  }
+}
+
+extension ClusterHistory {
+  /// For each job of the last view, its health, its deployment's status, and the releases that run.
+  package var outcome: String {
+    (views.last?.jobs ?? []).filter(\.parent.isEmpty).map { job in
+      let releases = job.live.map { group(of: $0).release }.sorted().map(String.init)
+      return ([job.id, job.health] + (job.deployment.map { ["(\($0.status))"] } ?? []) + releases).joined(
+        separator: " ")
+    }
+    .joined(separator: "; ")
   }
 }

@@ -25,17 +25,6 @@ extension StoredAllocation {
 
   var hasFailedWithValue: Bool { condition.templates?.phase == .broken }
 
-  /// Tells the programs of generated versions apart.
-  var program: [String: String] { group?.tasks[0].env ?? [:] }
-
-  /// Whether its own run has gone wrong, with no new template value that could be the cause.
-  var hasFailedUnprovoked: Bool {
-    let hasCrashed = taskStates.values.contains { $0.failed || $0.events.contains(where: \.isRestartAfterFailure) }
-    let hasStarted = deploymentID.isNone || deploymentStatus?.healthy == true
-    let isSick = deploymentStatus?.healthy == false || hasStarted && condition.checks.first?.status == .critical
-    return (hasCrashed || isSick) && !isStandby && !isServerTerminal && !hasTemplateTurn && !hasFailedWithValue
-  }
-
   var isForcedToMove: Bool { desiredTransition.migrate == true && desiredTransition.prepare != true }
 
   func hasSwitchingVolume(in state: StateReader) -> Bool {
@@ -51,7 +40,9 @@ extension StoredAllocation {
 
   /// Whether it passes its checks, and has not been told to stop or restart.
   func isServing(in state: StateReader) -> Bool {
-    guard passesChecks(in: state), !isStandby, !hasTemplateTurn, !hasRestartGrant, let main = taskStates[SimulatedProcess.mainTask] else {
+    guard passesChecks(in: state), !isStandby, !hasTemplateTurn, !hasRestartGrant,
+      let main = taskStates[SimulatedProcess.mainTask]
+    else {
       return false
     }
 

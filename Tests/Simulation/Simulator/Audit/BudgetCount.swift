@@ -40,7 +40,7 @@ struct BudgetCount {
     if victims.isEmpty { return nil }
   }
 
-  /// Rule 1: while canaries wait, the count of the last version without them holds. That can be a scaling, although a move's old
+  /// While canaries wait, the count of the last version without them holds. That can be a scaling, although a move's old
   /// copy or a restored instance still runs the version before it.
   private static func countUntilPromotion(of allocation: StoredAllocation, _ state: StateReader) -> Int? {
     let unpromoted = state.deployments(ofJob: allocation.jobKey).map(\.value).filter {
@@ -79,8 +79,7 @@ struct BudgetCount {
     // The last instance that serves waits even for those that fit nowhere.
     let placed = min(Set((live + delayed).map(AuditedInstance.init)).count, count)
     if remaining < placed - maxParallel || serving.isEmpty {
-      let rule: Rule = victims.allSatisfy(\.hasFailedWithValue) ? .recoveryIgnored : .budgetExceeded
-      findings.violations.append((rule, text(of: count)))
+      findings.violations.append((.budgetExceeded, text(of: count)))
     } else {
       findings.excuses.append(.unplacedInstance)
     }
@@ -106,14 +105,6 @@ struct BudgetCount {
     let wereDown = down.intersection(troubled).subtracting(takenDown).subtracting(stopped)
     guard down.count - wereDown.count > maxParallel else { return findings.excuses.append(.nodeWasDown) }
 
-    let rule: Rule =
-      if down.subtracting(troubled).count > maxParallel {
-        .budgetExceeded
-      } else if stopped.isDisjoint(with: troubled) {
-        .brokenNodeNotCounted
-      } else {
-        .recoveryIgnored
-      }
-    findings.violations.append((rule, text(of: serving.count + down.count)))
+    findings.violations.append((.budgetExceeded, text(of: serving.count + down.count)))
   }
 }

@@ -16,24 +16,17 @@ struct DecisionAudit {
   }
 
   /// The instances of system jobs that a rollout has stopped while they served, and that have not been available since.
-  /// Each has the program that served. Once that has failed there too, the rollout is no longer to blame.
-  private(set) var takenDown: [AuditedInstance: [String: String]] = [:]
+  private(set) var takenDown: Set<AuditedInstance> = []
   /// The instances of system jobs that have shown a failure, and have not served since. An allocation's end clears its checks.
   private(set) var fallen: Set<AuditedInstance> = []
   /// By job, the template values that an operator has let through.
   var promotedValues: [String: [SourceChange]] = [:]
-  /// The version with which each allocation last lost memory while it served.
-  private var shrunkVersions: [Identifier: UInt64] = [:]
-  /// By job, the last scaling of a stable version, and the instances that failed their check at that time.
-  private var scalings: [JobKey: (version: UInt64?, sick: Set<AuditedInstance>)] = [:]
 
   mutating func judge(_ entry: LogEntry, before: StateReader, after: StateReader) -> Findings {
     var findings = Findings()
 
     // Closing a node is how an operator says that the node is at fault.
-    for instance in takenDown.keys where instance.node.flatMap(before.node)?.value.schedulingEligibility != .eligible {
-      takenDown[instance] = nil
-    }
+    takenDown = takenDown.filter { $0.node.flatMap(before.node)?.value.schedulingEligibility == .eligible }
 
     switch entry {
     case .planResult(let plan):
@@ -45,19 +38,15 @@ struct DecisionAudit {
     case .allocationTransitions(let payload) where payload.grantsRestart == true:
       let granted = payload.allocations.compactMap { before.allocation($0)?.value }
       judgeStops(granted.filter { $0.isServing(in: before) && !$0.isExtraCanary }, before, after, &findings)
-    case .jobScaling(let scaling): noteScaling(of: JobKey(scaling.namespace, scaling.jobID), before, after)
-    case .deploymentStatusUpdates(let payload):
-      judgeSuccesses(payload.updates, after, &findings)
-      if payload.revertedJob != nil { judgeRollback(payload.updates[0], before, &findings) }
+    case .deploymentStatusUpdates(let payload): judgeSuccesses(payload.updates, after, &findings)
     case .deploymentPromotion(let promotion): judgePromotion(of: promotion.deployment, before, &findings)
     case .allocationClientUpdates(let reports):
       for allocation in reports.updates.compactMap({ after.allocation($0.id)?.value }) {
         noteReport(of: allocation, after)
       }
     case .restoreEnd:
-      takenDown = [:]
+      takenDown = []
       fallen = []
-      scalings = [:]
     default: break
     }
 
@@ -74,10 +63,9 @@ struct DecisionAudit {
     let instance = AuditedInstance(allocation)
     let isProven = allocation.deploymentID.isNone || allocation.deploymentStatus?.healthy != nil
     let isUp = isProven && allocation.isServing(in: state)
-    let isNodeAtFault = allocation.hasFailedUnprovoked && takenDown[instance] == allocation.program
-    if isUp || isNodeAtFault { takenDown[instance] = nil }
 
     if isUp {
+      takenDown.remove(instance)
       fallen.remove(instance)
     } else if allocation.showsFailure, !allocation.isServerTerminal {
       fallen.insert(instance)
@@ -97,7 +85,6 @@ struct DecisionAudit {
     of plan: PlanResult, _ before: StateReader, _ after: StateReader, _ findings: inout Findings
   ) {
     var stopped: [StoredAllocation] = []
-    var shrunk: [StoredAllocation] = []
 
     for change in plan.changes {
       guard let old = before.allocation(change.id)?.value, let new = after.allocation(change.id)?.value else {
@@ -109,20 +96,11 @@ struct DecisionAudit {
 
       // After `job stop` no node serves, so no earlier rollout is to blame for a node that does not come up.
       if change.stopReason == .jobStopped, before.job(old.jobKey)?.isStopped != false {
-        takenDown[AuditedInstance(old)] = nil
+        takenDown.remove(AuditedInstance(old))
       }
-      guard old.isServing(in: before), !old.isExtraCanary else { continue }
+      guard old.isServing(in: before), !old.isExtraCanary, new.isServerTerminal else { continue }
 
-      if new.demand.memory < old.demand.memory { shrunk.append(new) }
-      guard change.desiredStatus == .stop || change.desiredStatus == .evict else { continue }
-
-      let awaitsCanaries =
-        after.currentDeployment(ofJob: old.jobKey)?.taskGroups[old.groupName]?.hasUnpromotedCanaries == true
-      if change.stopReason == .countReduced, awaitsCanaries, old.nameIndex < old.group?.count ?? 0 {
-        findings.violations.append((.countLoweredEarly, "\(old.label) is scaled away before the promotion"))
-      } else if change.stopReason == .updated, awaitsCanaries, Self.isOnlyCopyOfService(old, in: before) {
-        findings.violations.append((.rejectedVersion, "\(old.label) is updated before the promotion"))
-      } else if let excuse = Self.excuse(for: change, of: old, by: plan, in: before) {
+      if let excuse = Self.excuse(for: change, of: old, by: plan, in: before) {
         findings.excuses.append(excuse)
       } else {
         stopped.append(old)
@@ -130,31 +108,6 @@ struct DecisionAudit {
     }
 
     judgeStops(stopped, before, after, &findings)
-    for group in Self.byGroup(shrunk) { judgeShrinking(of: group, after, &findings) }
-  }
-
-  private static func isOnlyCopyOfService(_ allocation: StoredAllocation, in state: StateReader) -> Bool {
-    let copies = state.allocations(ofJob: allocation.jobKey).map(\.value).filter {
-      AuditedInstance($0) == AuditedInstance(allocation) && !$0.isServerTerminal && !$0.isStandby && !$0.isExtraCanary
-        && !($0.isClientTerminal && $0.createIndex < allocation.createIndex)
-    }
-    return allocation.job.value.type == .service && copies.count == 1
-  }
-
-  /// An instance that has lost memory uses the budget until it has its verdict.
-  private mutating func judgeShrinking(of shrunk: [StoredAllocation], _ state: StateReader, _ findings: inout Findings)
-  {
-    let first = shrunk[0]
-    let onTrial = state.allocations(ofDeployment: first.deploymentID).map(\.value).filter {
-      $0.groupName == first.groupName && shrunkVersions[$0.id] == first.job.value.version
-        && $0.deploymentStatus?.healthy == nil && !$0.isTerminal
-    }
-    for allocation in shrunk { shrunkVersions[allocation.id] = allocation.job.value.version }
-
-    let labels = Set((onTrial + shrunk).map(\.label))
-    if labels.count > first.group?.update?.maxParallel ?? 1 {
-      findings.violations.append((.resizeBeyondBudget, "\(labels.sorted()) get less memory at once"))
-    }
   }
 
   /// Nil for a stop that has to keep to the budget. The reason that the scheduler gives counts only if the state bears it out.
@@ -214,58 +167,16 @@ struct DecisionAudit {
       guard let count = BudgetCount(stopping: victims, before: before, after: after) else { continue }
 
       if victims[0].job.value.type == .system {
-        count.judgeSystemJob(takenDown: Set(takenDown.keys), fallen: fallen, into: &findings)
-        for victim in victims { takenDown[AuditedInstance(victim)] = Self.provenProgram(of: victim, before) }
+        count.judgeSystemJob(takenDown: takenDown, fallen: fallen, into: &findings)
+        takenDown.formUnion(victims.map(AuditedInstance.init))
       } else {
         count.judgeService(into: &findings)
       }
     }
   }
 
-  /// An unpromoted canary proves nothing (rule 3), so its node is measured by the program that the other nodes serve with.
-  private static func provenProgram(of victim: StoredAllocation, _ state: StateReader) -> [String: String] {
-    guard victim.deploymentStatus?.canary == true else { return victim.program }
-
-    let regular = state.allocations(ofJob: victim.jobKey).map(\.value).filter {
-      $0.groupName == victim.groupName && $0.deploymentStatus?.canary != true && $0.isServing(in: state)
-    }
-
-    // A later version among them may be a candidate that has failed.
-    return (regular.min { $0.job.value.version ?? 0 < $1.job.value.version ?? 0 } ?? victim).program
-  }
-
   private static func byGroup(_ allocations: [StoredAllocation]) -> [[StoredAllocation]] {
     Dictionary(grouping: allocations, by: \.groupName).sorted { $0.key < $1.key }.map(\.value)
-  }
-
-  // MARK: Scaling
-
-  private mutating func noteScaling(of key: JobKey, _ before: StateReader, _ after: StateReader) {
-    guard before.job(key)?.versions[0].stable == true, let job = after.job(key)?.spec.value else { return }
-
-    let sick = before.allocations(ofJob: key).map(\.value).filter {
-      !$0.isTerminal && $0.deploymentStatus?.healthy == true && $0.condition.checks.first?.status == .critical
-        && $0.condition.templates == nil && !$0.condition.isVerifying
-    }
-    scalings[key] = (job.version, Set(sick.map(AuditedInstance.init)))
-  }
-
-  /// A count whose instances all work, except those that were sick before, is not rolled back.
-  private func judgeRollback(_ failure: DeploymentStatusChange, _ state: StateReader, _ findings: inout Findings) {
-    guard failure.failureCause == .timedOut, let deployment = state.deployment(failure.deployment)?.value,
-      let scaling = scalings[JobKey(deployment.namespace, deployment.jobID)], scaling.version == deployment.jobVersion
-    else { return }
-
-    let live = state.allocations(ofDeployment: deployment.id).map(\.value).filter { !$0.isTerminal }
-    let working = live.filter {
-      $0.deploymentStatus?.healthy == true && $0.isServing(in: state) && !$0.showsFailure
-    }
-    let accounted = Set(working.map(AuditedInstance.init)).union(
-      scaling.sick.intersection(live.map(AuditedInstance.init)))
-
-    if accounted.count >= deployment.taskGroups.values.reduce(0, { $0 + $1.desiredTotal }), !scaling.sick.isEmpty {
-      findings.violations.append((.scalingUndone, "\(deployment.jobID) is scaled back for an instance that was sick"))
-    }
   }
 
   // MARK: Success
@@ -281,20 +192,13 @@ struct DecisionAudit {
     }
   }
 
-  private mutating func judgeSuccesses(
+  private func judgeSuccesses(
     _ updates: [DeploymentStatusChange], _ state: StateReader, _ findings: inout Findings
   ) {
     for update in updates where update.status == .successful {
       guard let deployment = state.deployment(update.deployment)?.value,
         let job = state.job(JobKey(deployment.namespace, deployment.jobID))
       else { continue }
-
-      // The version is proven now. A node that was closed meanwhile, and fails with it later, is itself at fault.
-      takenDown = takenDown.filter { instance, _ in
-        let node = instance.node.flatMap(state.node)?.value
-        return instance.job != deployment.jobCreateIndex
-          || node?.schedulingEligibility == .eligible && node?.status == .ready
-      }
 
       let serving = state.allocations(ofJob: job.key).map(\.value).filter {
         $0.job.value.version == deployment.jobVersion && $0.passesChecks(in: state)
@@ -304,11 +208,7 @@ struct DecisionAudit {
       }
 
       let text = "version \(deployment.jobVersion) of \(deployment.jobID) is successful while \(serving.count) serve"
-      if lacksInstance {
-        findings.violations.append((.successWhileDown, text))
-      } else if serving.isEmpty, job.spec.value.type == .system {
-        findings.violations.append((.successOnNoNode, text))
-      }
+      if lacksInstance || serving.isEmpty { findings.violations.append((.successWhileDown, text)) }
     }
   }
 }

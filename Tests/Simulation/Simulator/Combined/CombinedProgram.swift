@@ -47,6 +47,7 @@ struct CombinedProgram {
 
     let run = CombinedRun(stored.scenario, seed: stored.seed, trace: isTraced && rule == nil ? { print($0) } : nil)
     played += 1
+    if isVerbose, !files.isEmpty { print("\(name) ends with: \(run.outcome)") }
     if files.isEmpty, rule == nil { pairs.add(run.history) }
     for excuse in run.history.usedExcuses { excuseCounts[excuse, default: 0] += 1 }
 
@@ -81,7 +82,7 @@ struct CombinedProgram {
     for rule in Rule.allCases {
       guard let names = namesByRule[rule] else { continue }
       print(
-        "\(rule.verdict) of promise \(rule.promise): \(rule) in \(names.count), first \(names.prefix(5).joined(separator: ", "))"
+        "\(rule.verdict) of property \(rule.property): \(rule) in \(names.count), first \(names.prefix(5).joined(separator: ", "))"
       )
     }
     if failed > 0 { print("to shrink one: serai-sim --combined --seed N --rule NAME [--trace]") }

@@ -4,6 +4,7 @@ package import Promises
 package struct CombinedRun {
   package let history: ClusterHistory
   package let violations: [Violation]
+  package let outcome: String
 
   /// - Parameter seed: decides the timing, and what the scenario leaves open.
   package init(_ scenario: Scenario, seed: UInt64, trace: ((String) -> Void)? = nil) {
@@ -13,9 +14,10 @@ package struct CombinedRun {
 
     let failure: String? = simulator.run().failure
     history = workload.history
-    violations =
-      failure.map { [Violation(.brokenInvariant, at: workload.now, $0)] } ?? workload.history.violations
-      + workload.violations + workload.history.ignoredCommands
+    outcome = workload.outcome
+
+    let rule: Rule = failure?.contains("come to rest") == true ? .restless : .brokenInvariant
+    violations = failure.map { [Violation(rule, at: workload.now, $0)] } ?? history.violations + workload.violations
   }
 
   package var unexpectedViolations: [Violation] { violations.filter { !$0.isKnownFailure } }

@@ -33,6 +33,8 @@ final class CombinedWorkload: Workload {
   private(set) var isAtRest: Bool = false
   /// What the audit has found, and what had not settled before and after the operator's work.
   private(set) var violations: [Violation] = []
+  /// `ClusterHistory.outcome` before the operator has begun.
+  private(set) var outcome: String = ""
   var audit: DecisionAudit = .init()
 
   private static let requestTimeout: Milliseconds = 600
@@ -156,6 +158,7 @@ final class CombinedWorkload: Workload {
       let isHopeless: Bool = calm >= 2 * Self.settlingTime.lowerBound && unsettled.allSatisfy(\.isKnownFailure)
       if unsettled.isEmpty || isHopeless || calm >= Self.settlingTime.upperBound {
         violations += unsettled
+        outcome = history.outcome
         return watch(SimulatedOperator(in: self))
       }
     }
@@ -167,14 +170,16 @@ final class CombinedWorkload: Workload {
   private func upgradeServers() {
     guard let time = [0, scenario.end / 2, nil][Int(simulator.plan.seed % 3)], now >= time else { return }
 
-    let servers = simulator.hosts.map { AutopilotServer(id: $0.id, name: "", address: "", state: .alive, mayJoin: true) }
+    let servers = simulator.hosts.map {
+      AutopilotServer(id: $0.id, name: "", address: "", state: .alive, mayJoin: true)
+    }
     leader?.server.hear(of: servers)
   }
 
   private func watch(_ simulatedOperator: SimulatedOperator) {
     var next: SimulatedOperator = simulatedOperator
     if now.isMultiple(of: 1_000), !next.act() {
-      violations += next.deadEnds
+      violations += next.deadEnds + differenceOfNewLeader
       isAtRest = true
       return
     }
@@ -183,6 +188,12 @@ final class CombinedWorkload: Workload {
       self.recordView()
       self.watch(next)
     }
+  }
+
+  private var differenceOfNewLeader: [Violation] {
+    guard let (host, server) = leader, violations.isEmpty else { return [] }
+    let time = Timestamp(nanoseconds: host.clock.wall(simulator.now))
+    return server.replica.state.differenceOfNewLeader(at: time).map { [Violation(.leaderDiffers, at: now, $0)] } ?? []
   }
 
   func recordView() {

@@ -48,9 +48,6 @@ extension CombinedWorkload {
     step.time = now
     step.until = now + Self.pollInterval
     let job: Job? = step.shape.flatMap(parse)
-    step.planFits = job.flatMap {
-      planFits($0, server.replica, at: Timestamp(nanoseconds: host.clock.wall(simulator.now)))
-    }
     record(step)
 
     switch step.action {
@@ -119,17 +116,6 @@ extension CombinedWorkload {
     return nil
   }
 
-  /// What `job plan` says of a new job.
-  private func planFits(_ job: Job, _ replica: Replica, at time: Timestamp) -> Bool? {
-    let state: State = replica.state
-    guard !job.launchesChildren, state.reader.job(JobKey(job.namespace ?? "default", job.id)) == nil else {
-      return nil
-    }
-
-    var dryRun: DryRun = replica.dryRun(at: time)
-    let result: SchedulingResult? = try? dryRun.plan(job)
-    return result.map { $0.evaluation.queuedAllocations.values.allSatisfy { $0 == 0 } }
-  }
 }
 
 extension Job {

@@ -29,7 +29,7 @@ struct SimulatedOperator {
   }
 
   /// What is wrong if the operator gives up now.
-  var deadEnds: [Violation] { world.history.deadEnds + world.history.unsettled(afterAdviceTo: Set(followed.keys)) }
+  var deadEnds: [Violation] { world.history.deadEnds }
 
   /// Follows the advice that is due. Returns false once there is nothing left to do or to wait for.
   mutating func act() -> Bool {

@@ -6,6 +6,9 @@ import Workload
 
 /// Stands in for `DriverHook`: pulls the main task's image, and agrees with the servers on its digest.
 extension SimulatedRunner {
+  /// How long a node waits for the servers to name a digest, before it follows the tag.
+  private static let imageAgreementTimeout: Milliseconds = 15_000
+
   private var wantedImage: String? {
     plan.group.pinnedImages[GroupShape.image] ?? allocation.agreedImages[GroupShape.image]
   }
@@ -24,7 +27,7 @@ extension SimulatedRunner {
     if !hasImage { image = wantedImage ?? world.latestImage }
     report()
 
-    let deadline: Milliseconds = world.now + (needsAgreement && !hasImage ? ClusterHistory.imageAgreementTimeout : 0)
+    let deadline: Milliseconds = world.now + (needsAgreement && !hasImage ? Self.imageAgreementTimeout : 0)
     when { runner in
       runner.wantedImage != nil || runner.world.now >= deadline || runner.mainTask?.killAsked == true
     } then: { runner in

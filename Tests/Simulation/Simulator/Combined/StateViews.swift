@@ -78,10 +78,6 @@ extension AllocationView {
     isCanary = allocation.deploymentStatus?.canary == true
     isStandby = allocation.isStandby
     keepsDisk = allocation.keepsDisk
-    isOutsideDeployment = allocation.deploymentID.isNone
-    isMoving = allocation.desiredTransition.migrate == true
-    isRebalanced = isMoving && allocation.desiredTransition.targetNodeID != nil
-    isJudged = allocation.deploymentStatus?.healthy != nil
     createIndex = Int(allocation.createIndex)
   }
 }

@@ -71,7 +71,7 @@ extension SmallCluster {
     hasher.combine(node?.status)
     hasher.combine(node?.schedulingEligibility)
     hasher.combine(node?.drainStrategy == nil)
-    hasher.combine(audit.takenDown.first { $0.key.node == id }?.value)
+    hasher.combine(audit.takenDown.contains { $0.node == id })
     hasher.combine(audit.fallen.contains { $0.node == id })
     hasher.combine(instances(onNode: id))
 

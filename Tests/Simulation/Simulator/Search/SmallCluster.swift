@@ -101,7 +101,7 @@ struct SmallCluster {
       case .notice, .proceed: break
       }
     }
-    fail(.brokenInvariant, "the leader does not come to rest")
+    fail(.restless, "the leader does not come to rest")
   }
 
   private final class Dice: HasRandom {

@@ -88,6 +88,7 @@ extension SmallCluster {
     case .promote: command { $0.promote(Self.key.id) }
     case .failDeployment: command { $0.failDeployment(of: Self.key.id) }
     case .waitUnderNewLeader:
+      if let difference = state.differenceOfNewLeader(at: now) { fail(.leaderDiffers, difference) }
       changeLeader()
       play(.wait)
     case .scale(let change): command { [count] in $0.scale(Self.key.id, to: count + change) }
@@ -165,6 +166,6 @@ extension SmallCluster {
     // Capacity is never scarce here, so nothing else may keep an instance of a sound version away.
     guard !isComplete, !open.isEmpty, serving.count == live.count, job.flaw == .sound, health.waitReason != .delay
     else { return }
-    fail(deployment?.status == .failed ? .instanceNotRestored : .fitsButWaits, text)
+    fail(.fitsButWaits, text)
   }
 }

@@ -1,0 +1,32 @@
+import Codec
+import Model
+import Replica
+import Scheduler
+import State
+
+extension State {
+  /// Property 8: where a leader is at rest, a new one that collects all garbage places and stops nothing.
+  /// - Returns: what it does otherwise.
+  func differenceOfNewLeader(at now: Timestamp) -> String? {
+    var state = self
+    var duties = Duties(configuration: DutyConfiguration(), random: RandomBits(seed: 1))
+    duties.begin(state, now: now)
+    duties.forceGarbageCollection()
+
+    while let duty = duties.next(state, now: now, features: ClusterFeatures(usesStandbys: true), stopwatch: { 0 }) {
+      guard case .propose(let entry) = duty else { continue }
+
+      if case .planResult(let plan) = entry,
+        !plan.placements.isEmpty || plan.changes.contains(where: { $0.stopReason != nil })
+      {
+        return
+          "a new leader places \(plan.placements.count) allocations of \(plan.jobID), and changes \(plan.changes.count)"
+      }
+      guard case .success(let changes) = state.apply(entry, index: state.reader.index + 1, time: now) else {
+        return "the state refuses a new leader's entry"
+      }
+      duties.note(changes, state.reader, columns: state.columns, now: now)
+    }
+    return nil
+  }
+}
