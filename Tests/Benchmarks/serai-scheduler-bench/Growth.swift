@@ -4,11 +4,15 @@ import Replica
 import Scheduler
 import State
 
-/// How the leader's CPU time for each instance grows with a job's count. The cluster is the same for all counts.
+/// How the leader's CPU time for each instance grows with a job's count. But for a system job, the cluster is the same for all counts.
 func costByCount(_ counts: [Int]) throws {
-  let aim = 1.5
+  let aim = 1.3
   let rows: [(name: String, measure: (Int) throws -> Int64)] = [
-    ("rolling update", costOfRollingUpdate), ("queued batch job", costOfBatchJob),
+    ("rolling update", { try costOfUpdate(of: makeJob("web", type: .service, count: $0), count: $0) }),
+    ("update with a volume", costOfUpdateWithVolume),
+    ("update with distinct_hosts", { try costOfUpdateWithDistinctHosts(count: $0, nodes: counts.max() ?? $0) }),
+    ("update of a system job", { try costOfUpdate(of: makeJob("web", type: .system, count: 1), count: $0, nodes: $0) }),
+    ("queued batch job", costOfBatchJob),
   ]
 
   for (name, measure) in rows {
@@ -25,12 +29,34 @@ func costByCount(_ counts: [Int]) throws {
   }
 }
 
-/// From the registration of a new version to the success of its deployment, on 100 nodes with `max_parallel = 10`.
-private func costOfRollingUpdate(count: Int) throws -> Int64 {
-  var leader = try PlayedLeader(nodes: 100, cpu: 128_000)
+private func costOfUpdateWithVolume(count: Int) throws -> Int64 {
+  var volume = VolumeRequest()
+  volume.name = "data"
+  volume.type = "host"
+  volume.source = "data"
+  volume.readOnly = true
+
   var job = makeJob("web", type: .service, count: count)
+  job.taskGroups[0].volumes["data"] = volume
+  return try costOfUpdate(of: job, count: count)
+}
+
+private func costOfUpdateWithDistinctHosts(count: Int, nodes: Int) throws -> Int64 {
+  var constraint = Constraint()
+  constraint.operand = "distinct_hosts"
+
+  var job = makeJob("web", type: .service, count: count)
+  job.constraints.append(constraint)
+  return try costOfUpdate(of: job, count: count, nodes: nodes)
+}
+
+/// From the registration of a new version to the success of its deployment, with `max_parallel = 10`.
+private func costOfUpdate(of original: Job, count: Int, nodes: Int = 100) throws -> Int64 {
+  var leader = try PlayedLeader(nodes: nodes, cpu: 128_000)
+  var job = original
   job.taskGroups[0].update = job.taskGroups[0].update ?? UpdateStrategy()
   job.taskGroups[0].update?.maxParallel = 10
+  job.taskGroups[0].update?.stagger = .zero
   try leader.run(job, reportsAtOnce: count)
 
   job.taskGroups[0].tasks[0].env["RELEASE"] = "2"
@@ -75,6 +101,7 @@ private struct PlayedLeader {
     for node in makeNodes(nodes, random: &random, cpu: cpu, memory: 262_144) {
       var registration = NodeRegistration()
       registration.node = node
+      registration.node.hostVolumes["data"] = HostVolumeInfo()
       registration.node.computedClass = registration.node.computeClass()
       try apply(.nodeRegistration(registration))
     }
