@@ -98,7 +98,8 @@ extension Reconciler {
     // Nothing succeeds over nothing.
     let hasNode = deployed.contains { $0.ledger[.healthy] > 0 || $0.ledger[.open] > 0 }
     let isDone = deployed.allSatisfy(\.isDone) && deployed.contains { $0.ledger[.healthy] > 0 }
-    let description = hasNode || !job.runsOnEveryNode ? current.runningDescription : "Deployment is running but waits for a node"
+    let description =
+      hasNode || !job.runsOnEveryNode ? current.runningDescription : "Deployment is running but waits for a node"
     if outcome.deployment?.createIndex == 0 {
       outcome.deployment = current
     } else if isDone {

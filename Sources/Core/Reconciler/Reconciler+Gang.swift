@@ -12,7 +12,9 @@ extension Reconciler {
 
   private var seats: [Seat] {
     groups.flatMap { group in
-      group.allMembers.compactMap { member in member.holder.flatMap { copy in copy.stored.map { (group, member, copy, $0) } } }
+      group.allMembers.compactMap { member in
+        member.holder.flatMap { copy in copy.stored.map { (group, member, copy, $0) } }
+      }
     }
   }
 
@@ -49,7 +51,9 @@ extension Reconciler {
     if isCurrent, !isDisplaced, let (group, member, holder, last) = failed {
       let history = group.goal.history(of: member, failedAt: last.value.failureTime)
       let isForced = holder.request.forceReschedule == true
-      switch history.decide(allocation: last.value, now: world.now, force: isForced, breaksDevices: holder.breaksDevices) {
+      switch history.decide(
+        allocation: last.value, now: world.now, force: isForced, breaksDevices: holder.breaksDevices)
+      {
       case .now(let event): failures = history.keptByReplacement + [event]
       case .never:
         group.holds.append(.notRescheduled(last, .attempts))
@@ -76,7 +80,8 @@ extension Reconciler {
     // A node that returns may report a failure, which was the effect of its absence.
     if last.stopReason == .nodeLost || last.stopReason == .nodeGone { return true }
 
-    let isAsked = [holder.request.migrate, holder.request.reschedule, holder.request.migrateDisablePlacement].contains(true)
+    let isAsked = [holder.request.migrate, holder.request.reschedule, holder.request.migrateDisablePlacement].contains(
+      true)
     return isAsked || last.wasInterrupted || last.desiredStatus == .evict || holder.isCutOff && !holder.hasEnded
   }
 
@@ -97,7 +102,8 @@ extension Reconciler {
   /// - Returns: false unless all members can go on under the target, with the ranks that they have.
   private func updateInPlace(_ seats: [Seat]) -> Bool {
     guard let old = seats.first?.holder.job.value, old.gang == true,
-      old.taskGroups.elementsEqual(job.taskGroups, by: { $0.name == $1.name && $0.count == $1.count && $0.leader == $1.leader }),
+      old.taskGroups.elementsEqual(
+        job.taskGroups, by: { $0.name == $1.name && $0.count == $1.count && $0.leader == $1.leader }),
       seats.allSatisfy({ group, member, _, last in
         group.goal.method(for: member) == .inPlace && planner.fitsInPlace(last.value, as: group.goal.group)
       })

@@ -272,7 +272,8 @@ package final class Reconciler {
     outcome.groups.append(
       Outcome.Group(
         name: group.name, updates: updates, holds: holds, withdrawnRequests: group.withdrawnRequests,
-        runsNowhere: runsNowhere && (hasBegun || ledger.copiesByNode.isEmpty) && (job.isLongRunning || ledger[.instance] == 0),
+        runsNowhere: runsNowhere && (hasBegun || ledger.copiesByNode.isEmpty)
+          && (job.isLongRunning || ledger[.instance] == 0),
         isNewTarget: group.isNewTarget))
 
     let times = [ledger.nextWake, group.rollout.progressBy, ledger[.asksUpdate] > 0 ? group.rollout.nextStepAt : nil]

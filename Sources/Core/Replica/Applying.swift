@@ -42,7 +42,9 @@ extension Replica {
   }
 
   /// While a server does not read the records, they stay in the leader's memory, and a plan's orders are an entry of their own.
-  private mutating func enqueueWithoutRecords(_ whole: PlanResult, token: UInt64?, at instant: Instant) -> ProposalFailure? {
+  private mutating func enqueueWithoutRecords(_ whole: PlanResult, token: UInt64?, at instant: Instant)
+    -> ProposalFailure?
+  {
     var plan = whole
     let records = plan.records.take().map { (JobKey(plan.namespace, plan.jobID), $0) }
     let orders = plan.templateOrders.take()
@@ -53,7 +55,9 @@ extension Replica {
     }
 
     let entry = LogEntry.planResult(plan)
-    if let failure = formatFailure(entry) ?? append(entry, unlogged: records, token: token, at: instant) { return failure }
+    if let failure = formatFailure(entry) ?? append(entry, unlogged: records, token: token, at: instant) {
+      return failure
+    }
 
     guard var orders else { return nil }
     orders.keepsDecisions = true

@@ -93,8 +93,11 @@ struct SchedulingRun {
   }
 
   /// - Parameter columns: the nodes as they may be later, without what is reserved for other jobs.
-  init(probing evaluation: Evaluation, in cluster: ClusterSnapshot, ledgers: [String: Ledger], on columns: NodeColumns) {
-    self.init(evaluation, in: SchedulingContext(cluster: cluster, reservations: [], reservedQuota: [], ledgers: ledgers)) {
+  init(probing evaluation: Evaluation, in cluster: ClusterSnapshot, ledgers: [String: Ledger], on columns: NodeColumns)
+  {
+    self.init(
+      evaluation, in: SchedulingContext(cluster: cluster, reservations: [], reservedQuota: [], ledgers: ledgers)
+    ) {
       false
     }
     isProbe = true
@@ -164,7 +167,8 @@ struct SchedulingRun {
 
   /// - Parameter name: what the target calls the group.
   mutating func place(
-    _ placement: Placement, for request: PlacementRequest, in name: String, group: TaskGroup, choice: GroupRanking.Choice
+    _ placement: Placement, for request: PlacementRequest, in name: String, group: TaskGroup,
+    choice: GroupRanking.Choice
   ) {
     var placement = placement
     placement.group = request.groupIndex
@@ -256,8 +260,7 @@ struct SchedulingRun {
     var byDatacenter = [Int](repeating: 0, count: columns.datacenters.names.count)
     var inPool = 0
     let pool = selection.pools(columns)
-    for slot in flags.indices where flags[slot].isSuperset(of: .candidate) && !flags[slot].contains(.draining)
-    {
+    for slot in flags.indices where flags[slot].isSuperset(of: .candidate) && !flags[slot].contains(.draining) {
       guard pool.contains(slot) else { continue }
       inPool += 1
       byDatacenter[Int(places[slot])] += 1

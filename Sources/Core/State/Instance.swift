@@ -25,7 +25,8 @@ public struct Instance: Record {
 
     /// The place that an allocation runs, or is to take over. For a canary it is the place that a promotion gives it.
     public init(of allocation: StoredAllocation) {
-      self.init(index: Int(allocation.nameIndex), node: allocation.job.value.runsOnEveryNode ? allocation.nodeID : .none)
+      self.init(
+        index: Int(allocation.nameIndex), node: allocation.job.value.runsOnEveryNode ? allocation.nodeID : .none)
     }
 
     /// Canaries first, then by node and index.

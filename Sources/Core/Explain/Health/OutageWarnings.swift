@@ -20,10 +20,12 @@ extension StoredJob {
     else { return nil }
 
     let healthy = state.allocations(ofJob: key).map(\.value).filter {
-      $0.groupName == name && !$0.isTerminal && !$0.isStandby && $0.deploymentStatus?.canary != true && $0.passes(in: state)
+      $0.groupName == name && !$0.isTerminal && !$0.isStandby && $0.deploymentStatus?.canary != true
+        && $0.passes(in: state)
     }
     let indexes = Set(healthy.map { Int($0.nameIndex) })
-    guard indexes.contains(where: { $0 >= count }), let kept = (0..<count).first(where: { !indexes.contains($0) }) else {
+    guard indexes.contains(where: { $0 >= count }), let kept = (0..<count).first(where: { !indexes.contains($0) })
+    else {
       return nil
     }
 

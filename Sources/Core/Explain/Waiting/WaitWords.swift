@@ -248,8 +248,7 @@ struct WaitWords {
       + "`serai job eval -force-reschedule \(job.key.asCommandTarget)` ends the wait"
   }
 
-  private func notRescheduled(_ allocation: StoredAllocation, _ limit: RescheduleLimit, times: Int) -> String
-  {
+  private func notRescheduled(_ allocation: StoredAllocation, _ limit: RescheduleLimit, times: Int) -> String {
     let why: String
     switch limit {
     case .drainDeadline:

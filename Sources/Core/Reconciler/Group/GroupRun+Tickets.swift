@@ -192,7 +192,8 @@ extension GroupRun {
 
     // A drain that has had a node for it, or that must fail no request, waits for one until its deadline.
     let mustOverlap = goal.group.migrate?.overlap == true && goal.allowsOverlap(of: holder, withVersion: holder.version)
-    let waits = holder.isDraining && planner.prepares(for: allocation) && (mustOverlap || !member.record.failedTries.isEmpty)
+    let waits =
+      holder.isDraining && planner.prepares(for: allocation) && (mustOverlap || !member.record.failedTries.isEmpty)
     let isPermitted =
       !member.mayServe
       || ledger.permitsStop(
@@ -264,7 +265,9 @@ extension GroupRun {
     guard ledger[.rejected] == 0 else { return }
     forEachPermitted(.asksRemoval) { member in
       // A retired instance no longer uses the budget, so its stop is awaited here.
-      guard let allocation = member.holder?.stored, ledger[.stopping] < limit(of: .asksRemoval, for: member) else { return }
+      guard let allocation = member.holder?.stored, ledger[.stopping] < limit(of: .asksRemoval, for: member) else {
+        return
+      }
 
       let hasNotBegun = ledger[.begun] == 0 && ledger[.stopping] == 0
       let staysElsewhere = ledger[.open] > 0

@@ -28,7 +28,9 @@ struct RescheduleHistory {
   private var interval: Nanoseconds { policy.interval ?? .zero }
 
   /// - Parameter breaksDevices: whether each further attempt would cost a device. Unlimited attempts end there.
-  func decide(allocation: StoredAllocation, now: Timestamp, force: Bool, breaksDevices: Bool = false) -> RescheduleDecision {
+  func decide(allocation: StoredAllocation, now: Timestamp, force: Bool, breaksDevices: Bool = false)
+    -> RescheduleDecision
+  {
     guard force || hasAttemptsLeft else { return .never }
     if !force, isUnlimited, breaksDevices { return .never }
 
@@ -40,7 +42,8 @@ struct RescheduleHistory {
     event.prevAllocID = allocation.id
     event.prevNodeID = allocation.nodeID
     event.delay = delay
-    event.crashedRun = allocation.job.value.isLongRunning ? allocation.taskStates.values.compactMap(\.crashedRun).max() : nil
+    event.crashedRun =
+      allocation.job.value.isLongRunning ? allocation.taskStates.values.compactMap(\.crashedRun).max() : nil
     return .now(event)
   }
 

@@ -63,7 +63,9 @@ extension Goal {
 
   private func awaitingResult(_ member: Member) -> Fate? {
     for copy in member.copies where mayStillSucceed(copy) && copy.contact == .heard {
-      guard let lost = copy.stored, let since = copy.contactSince, world.now < since + Self.resultDelay else { continue }
+      guard let lost = copy.stored, let since = copy.contactSince, world.now < since + Self.resultDelay else {
+        continue
+      }
       return .waits(.disconnected(lost, until: since + Self.resultDelay))
     }
     return nil
@@ -136,7 +138,8 @@ extension Goal {
         let policy = stored.value.group.map(DisconnectPolicy.init) ?? disconnect
         holds.append(.disconnected(stored, until: policy.replaces ? policy.lostAfter.map { since + $0 } : nil))
       }
-    } else if !member.record.isRetired, member.fit == .open || !isLongRunning, case .waits(let hold) = fate(of: member) {
+    } else if !member.record.isRetired, member.fit == .open || !isLongRunning, case .waits(let hold) = fate(of: member)
+    {
       holds.append(hold)
     }
     return holds

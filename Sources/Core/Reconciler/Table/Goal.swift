@@ -120,7 +120,8 @@ package final class Goal {
     if admits(member) { return (spec, false) }
 
     // A node that a successful deployment has passed over does not go back beyond it.
-    let good = isOnEveryNode ? member.record.goodVersion.map { max($0, rollout.proven ?? 0) } : member.record.goodVersion
+    let good =
+      isOnEveryNode ? member.record.goodVersion.map { max($0, rollout.proven ?? 0) } : member.record.goodVersion
     guard let known = version(good) ?? version(rollout.proven) else { return (spec, false) }
 
     if let last = member.holder ?? member.away.last, last.version > known.value.version ?? 0,

@@ -300,7 +300,8 @@ extension GroupRun {
     }
 
     var (kept, other) = goal.prefers(returned, to: holder) ? (returned, holder) : (holder, returned)
-    if goal.isLongRunning, other.isAvailable && !kept.isAvailable || other.serves && !kept.serves, !other.isForcedToMove {
+    if goal.isLongRunning, other.isAvailable && !kept.isAvailable || other.serves && !kept.serves, !other.isForcedToMove
+    {
       swap(&kept, &other)
 
       // A second copy that has not begun may be waiting for the original's disk.

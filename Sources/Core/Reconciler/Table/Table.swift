@@ -44,7 +44,9 @@ extension Goal {
     if member.record.isRetired { return member.leaving.isEmpty ? .retire(.countReduced) : nil }
     if let reason = reasonToRetire(member) { return .retire(reason) }
     if let hasFailed = successorHasToGo(member) { return .dropSuccessor(hasFailed: hasFailed) }
-    if member.fit == .excluded, let holder = member.liveHolder, holder.isAskedToMove, !holder.isDraining { return .cancelMove }
+    if member.fit == .excluded, let holder = member.liveHolder, holder.isAskedToMove, !holder.isDraining {
+      return .cancelMove
+    }
     // Before the holder goes, because it is the witness.
     if let values = decidedValues(by: member) { return .decideValues(values) }
     if let row = lossOfHolder(member) { return row }

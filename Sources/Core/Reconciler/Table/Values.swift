@@ -36,7 +36,8 @@ extension Goal {
     let isOver = holder.isClientTerminal || !isOrderPending && status.phase != .trying
     if member.record.ticket?.cause == .value, member.record.ticket?.counts == true, order.verdict == .take, isOver {
       // The node may have cut the turn short for newer values, which it lists after those of the order.
-      for value in status.failed.drop(while: { !order.changes.has($0) }) where values.record(of: value, .promoted) == nil {
+      for value in status.failed.drop(while: { !order.changes.has($0) })
+      where values.record(of: value, .promoted) == nil {
         decide(ValueRollout(value, .halted, by: holder.id, reason: status.failure))
       }
     }

@@ -1,8 +1,8 @@
 internal import Codec
 public import Explain
 public import Model
-internal import Scheduler
 import Reconciler
+internal import Scheduler
 public import State
 
 /// The entries that promote a deployment, or fail it and take its job back. The reconciler decides when it has to fail.

@@ -83,7 +83,9 @@ struct InstanceWatch {
     return nil
   }
 
-  private mutating func step(of key: JobKey, in cluster: ClusterSnapshot, _ queue: inout WaitQueue, random: inout RandomBits)
+  private mutating func step(
+    of key: JobKey, in cluster: ClusterSnapshot, _ queue: inout WaitQueue, random: inout RandomBits
+  )
     -> LogEntry?
   {
     let state = cluster.state.reader
@@ -93,7 +95,9 @@ struct InstanceWatch {
     guard job.spec.value.isLongRunning ? state.activity[key] != nil : job.status != .dead else { return nil }
 
     let deployment = state.currentDeployment(ofJob: key)
-    if let promotion = deployment.flatMap({ DeploymentWatch.promotion(of: $0, state, random: &random) }) { return promotion }
+    if let promotion = deployment.flatMap({ DeploymentWatch.promotion(of: $0, state, random: &random) }) {
+      return promotion
+    }
 
     let isPending = state.pendingEvaluations(ofJob: key).contains { $0.value.waitUntil == nil || $0.value.wait > .zero }
     if isPending, !state.schedulerConfiguration.pauseEvalBroker { return nil }

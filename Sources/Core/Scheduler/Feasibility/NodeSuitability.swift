@@ -32,7 +32,8 @@ final class NodeSuitability {
     var known = takeFeasibility(of: group, in: job)
     defer { feasibility[group.name] = known }
 
-    guard case .filtered(let reason) = known.verdict(class: Int(columns.computedClass[slot]), node: node, columns) else {
+    guard case .filtered(let reason) = known.verdict(class: Int(columns.computedClass[slot]), node: node, columns)
+    else {
       return nil
     }
     return reason

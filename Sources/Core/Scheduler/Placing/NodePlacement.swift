@@ -219,7 +219,9 @@ struct NodePlacement {
     }
 
     for slot in run.distinctPlaces == nil ? [] : counts.exhaustedSlots.map(Int.init) {
-      guard let requirement = requirements[run.plan.jobVersion], let node = run.columns.nodes[slot]?.value else { continue }
+      guard let requirement = requirements[run.plan.jobVersion], let node = run.columns.nodes[slot]?.value else {
+        continue
+      }
       let place = DistinctPlaces.Place(group: name, index: 0, node: node.id)
       let isNew = !waiting.contains { $0.slot == slot && $0.request.inherits }
       if isNew, run.distinctPlaces?.obstacle(to: place, on: node, under: requirement) != nil { needless.insert(slot) }
@@ -231,7 +233,9 @@ struct NodePlacement {
     let exhausted = Set(counts.exhaustedSlots.map(Int.init))
     if let quotaShortage, !exhausted.isEmpty { run.waits.add(quotaShortage.reason, to: name) }
 
-    let byVersion = Dictionary(grouping: waiting.filter { exhausted.contains($0.slot) }) { $0.request.job.value.version ?? 0 }
+    let byVersion = Dictionary(grouping: waiting.filter { exhausted.contains($0.slot) }) {
+      $0.request.job.value.version ?? 0
+    }
     for (_, nodes) in byVersion.sorted(by: { $0.key > $1.key }) {
       let (job, position) = (nodes[0].request.job.value, nodes[0].request.groupIndex)
       let ids = Set(nodes.map(\.request.place.node))

@@ -105,7 +105,8 @@ extension SchedulingRun {
   /// Splits requests into those that have the same nodes to choose from.
   private func batches(_ requests: [PlacementRequest], of group: TaskGroup) -> [[PlacementRequest]] {
     func hasOwnNode(_ request: PlacementRequest) -> Bool {
-      onlyNode(for: request, of: group) != nil || request.allowedNodes != nil || keptDisk(for: request, of: group) != nil
+      onlyNode(for: request, of: group) != nil || request.allowedNodes != nil
+        || keptDisk(for: request, of: group) != nil
     }
     let targeted: [PlacementRequest] = requests.filter(hasOwnNode)
     guard !targeted.isEmpty else { return batchesByCSIVolumes(requests, of: group) }
@@ -168,7 +169,8 @@ extension SchedulingRun {
 
       let isListed = position < requests.count
       guard isListed || lastPlaced == position - 1 else { return fail(name, times: total - position) }
-      var request = isListed ? requests[position] : PlacementRequest(at: first.place, of: spec, groupIndex: first.groupIndex)
+      var request =
+        isListed ? requests[position] : PlacementRequest(at: first.place, of: spec, groupIndex: first.groupIndex)
       if !isListed { request.place.index = backlog.lowerBound + position - requests.count }
       let incumbent = incumbent(of: request)
       let vacated: [Int] = requirement.distinctProperties.isEmpty ? [] : slotsOfCopies(replacedBy: request)
@@ -321,6 +323,7 @@ extension SchedulingRun {
       previous.holdsResources, let slot = columns.slot(of: previous.nodeID)
     else { return nil }
     return GroupRanking.Incumbent(
-      slot: slot, allocation: previous, isCounted: present.contains(previous.id), isPreferred: request.prefersPreviousNode)
+      slot: slot, allocation: previous, isCounted: present.contains(previous.id),
+      isPreferred: request.prefersPreviousNode)
   }
 }

@@ -14,7 +14,8 @@ struct NodeFilter: Sendable {
   /// Where a disk of the job may fit in the place of an earlier disk, whatever is free.
   private var nodesWithOwnDisk: Set<Identifier> = []
 
-  init(_ stored: StoredJob, blocked evaluation: Evaluation, outgoing: [Shared<StoredAllocation>], _ state: StateReader) {
+  init(_ stored: StoredJob, blocked evaluation: Evaluation, outgoing: [Shared<StoredAllocation>], _ state: StateReader)
+  {
     let job: Job = stored.spec.value
     let isNew = state.allocationsByJob[stored.key] == nil
 

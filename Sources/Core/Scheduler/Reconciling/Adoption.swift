@@ -10,7 +10,9 @@ extension JobRecords {
   /// - Parameters:
   ///   - job: the version that is scheduled.
   ///   - latest: the job's latest deployment.
-  init(adopting stored: StoredJob, as job: Job, under latest: Deployment?, _ state: StateReader, _ world: JobSurroundings) {
+  init(
+    adopting stored: StoredJob, as job: Job, under latest: Deployment?, _ state: StateReader, _ world: JobSurroundings
+  ) {
     self.init()
     guard state.allocationsByJob[stored.key] != nil else { return }
 
@@ -22,7 +24,9 @@ extension JobRecords {
     let all = state.allocations(ofJob: stored.key).map(\.value).filter { isOwn($0) || !$0.isClientTerminal }
     let newestFirst = all.sorted { ($0.createIndex, $0.id) > ($1.createIndex, $1.id) }
     let newest = all.filter(isOwn).map(\.version).max()
-    let deployment = latest.flatMap { $0.jobCreateIndex == job.createIndex && $0.jobVersion >= newest ?? lastStop ? $0 : nil }
+    let deployment = latest.flatMap {
+      $0.jobCreateIndex == job.createIndex && $0.jobVersion >= newest ?? lastStop ? $0 : nil
+    }
 
     // Without either, any other number makes the scheduled version a new target.
     let target = deployment?.jobVersion ?? newest ?? .max
@@ -50,7 +54,9 @@ private struct GroupAdoption {
   let foreign: [StoredAllocation]
 
   private var group: TaskGroup { job.group(named: name) ?? own.first?.group ?? TaskGroup() }
-  private var earlier: Format6Rollouts.Group? { stored.format6.groups[name].flatMap { $0.candidate == target ? $0 : nil } }
+  private var earlier: Format6Rollouts.Group? {
+    stored.format6.groups[name].flatMap { $0.candidate == target ? $0 : nil }
+  }
 
   var records: JobRecords.Group {
     var records = JobRecords.Group()
@@ -62,7 +68,9 @@ private struct GroupAdoption {
         isCanary: job.type == .service && allocation.isCanary)
     }
 
-    var instances = Dictionary(grouping: own, by: place).mapValues { instance(at: place(of: $0[0]), $0, records.rollout) }
+    var instances = Dictionary(grouping: own, by: place).mapValues {
+      instance(at: place(of: $0[0]), $0, records.rollout)
+    }
     for allocation in foreign {
       let place = place(of: allocation)
       var retired = Instance(at: place)
@@ -82,7 +90,8 @@ private struct GroupAdoption {
   private var rollout: GroupRollout {
     var rollout = GroupRollout()
     rollout.target = target
-    rollout.progressBy = deployment?.isActive == true ? deployment?.taskGroups[name]?.requireProgressBy ?? .zeroValue : .zeroValue
+    rollout.progressBy =
+      deployment?.isActive == true ? deployment?.taskGroups[name]?.requireProgressBy ?? .zeroValue : .zeroValue
 
     // A system job's promotion proves nothing for the nodes that had no canary.
     let marked = stored.provenVersions.filter { $0.stable || job.type == .service }.compactMap(\.spec.value.version)
@@ -121,15 +130,20 @@ private struct GroupAdoption {
       if missing <= 0 {
         instances[instance.place] = Instance(at: instance.place)
         instances[instance.place]?.isRetired = true
-        instances[instance.place]?.leaving = instance.allocations.filter { state.allocation($0)?.value.isClientTerminal == false }
+        instances[instance.place]?.leaving = instance.allocations.filter {
+          state.allocation($0)?.value.isClientTerminal == false
+        }
       }
       missing -= 1
     }
 
     // An open gate adds them by itself.
-    let isOpen = deployment.map { $0.status != .failed && $0.status != .paused && $0.taskGroups[name]?.awaitsPromotion != true }
+    let isOpen = deployment.map {
+      $0.status != .failed && $0.status != .paused && $0.taskGroups[name]?.awaitsPromotion != true
+    }
     guard isOpen == false, target == job.version else { return }
-    let places = (0...).lazy.map { Instance.Place(index: $0) }.filter { [instances] in instances[$0]?.isRetired != false }
+    let places = (0...).lazy.map { Instance.Place(index: $0) }.filter { [instances] in instances[$0]?.isRetired != false
+    }
     for place in places.prefix(max(missing, 0)) { instances[place, default: Instance(at: place)].isRetired = false }
   }
 
@@ -144,7 +158,8 @@ private struct GroupAdoption {
     var holder = done ?? (job.gang == true ? nil : live.first) ?? started.first
 
     let endings: [StopReason?] = [.jobStopped, .groupRemoved, .countReduced, .canarySuperseded, .nodeNoLongerEligible]
-    if done == nil, endings.contains(holder?.stopReason) || place.isCanary && holder?.version != target && live.isEmpty {
+    if done == nil, endings.contains(holder?.stopReason) || place.isCanary && holder?.version != target && live.isEmpty
+    {
       holder = nil
     }
 
@@ -198,7 +213,9 @@ private struct GroupAdoption {
 
     let status = holder.templates
     let isTakenByValue = holder.templateOrder?.verdict == .take && holder.valuesTriedWhileDown.isEmpty
-    if holder.hasTemplateTurn || holder.templateOrder?.changes.contains(where: status.failed.has) == true, isTakenByValue {
+    if holder.hasTemplateTurn || holder.templateOrder?.changes.contains(where: status.failed.has) == true,
+      isTakenByValue
+    {
       instance.standing = .owed
       if instance.ticket == nil { instance.ticket = Instance.Ticket(.value, .trial, counts: true) }
       return
@@ -206,15 +223,22 @@ private struct GroupAdoption {
 
     // A version that has not worked may be why the instance is down. Only a node that was down before is known not to be its victim.
     let proven = rollout.proven.flatMap(world.version)?.value
-    let isSuspect = proven.map { holder.version > $0.version ?? 0 && UpdateEffect.needsReplacement(group: name, old: $0, new: holder.job.value) }
-    let wasDown = earlier?.leftOutNodes.contains(place.node) == true || earlier?.downIndexes.contains(place.index) == true
+    let isSuspect = proven.map {
+      holder.version > $0.version ?? 0 && UpdateEffect.needsReplacement(group: name, old: $0, new: holder.job.value)
+    }
+    let wasDown =
+      earlier?.leftOutNodes.contains(place.node) == true || earlier?.downIndexes.contains(place.index) == true
     if wasDown, copy?.mayServe == false {
       instance.standing = .fallen
-    } else if isSuspect == true || job.type == .service && holder.deploymentID == deployment?.id && deployment?.isActive == true {
+    } else if isSuspect == true
+      || job.type == .service && holder.deploymentID == deployment?.id && deployment?.isActive == true
+    {
       instance.standing = .owed
     }
 
     let isOnTrial = !holder.isTerminal && holder.deploymentStatus?.healthy == nil && !holder.deploymentID.isNone
-    if isOnTrial, instance.ticket == nil, !holder.previousAllocation.isNone { instance.ticket = Instance.Ticket(.update, .trial) }
+    if isOnTrial, instance.ticket == nil, !holder.previousAllocation.isNone {
+      instance.ticket = Instance.Ticket(.update, .trial)
+    }
   }
 }

@@ -20,7 +20,8 @@ extension SchedulingRun {
         !allocation.isStandby, allocation.desiredTransition.migrate != true
       else { return false }
       return suitability.suits(group: group, node: allocation.nodeID)
-        && (UpdateEffect.onlyResizes(allocation, toRun: group, of: job) || !UpdateEffect.needsReplacement(allocation, toRun: group, of: job))
+        && (UpdateEffect.onlyResizes(allocation, toRun: group, of: job)
+          || !UpdateEffect.needsReplacement(allocation, toRun: group, of: job))
     }
 
     // One that waits for its replacement keeps the rules of its version, so its place is not free for another instance.
@@ -111,7 +112,10 @@ extension StoredJob {
     spec.value.runsOnEveryNode
       && versions.lazy.map(\.spec.value).contains { job in
         job.hasDistinctRules
-          && job.taskGroups.contains { job.taskGroups.count > 1 || $0.count ?? 1 > 1 || !GroupRequirement(job: job, group: $0).distinctProperties.isEmpty }
+          && job.taskGroups.contains {
+            job.taskGroups.count > 1 || $0.count ?? 1 > 1
+              || !GroupRequirement(job: job, group: $0).distinctProperties.isEmpty
+          }
       }
   }
 }

@@ -23,7 +23,9 @@ extension StateReader {
 
   /// Nil if the job is stopped, or has no such group.
   /// - Parameter spec: the version to measure the group by; nil for its rollout's target.
-  package func budget(of name: String, in key: JobKey, running spec: Shared<Job>? = nil, now: Timestamp? = nil) -> Budget? {
+  package func budget(of name: String, in key: JobKey, running spec: Shared<Job>? = nil, now: Timestamp? = nil)
+    -> Budget?
+  {
     guard let job = job(key), !job.isStopped else { return nil }
     let world = JobSurroundings(of: key, self, columns: nil, now: now ?? time)
     let groups = records(of: job, in: world).groups
@@ -35,7 +37,8 @@ extension StateReader {
 
     let deployment = latestDeployment(ofJob: key).flatMap { $0.value.deploys(target.value) ? $0.value : nil }
     let goal = Goal(
-      target.value.taskGroups[position], at: position, of: target, rollout: own.rollout, deployment: deployment, in: world)
+      target.value.taskGroups[position], at: position, of: target, rollout: own.rollout, deployment: deployment,
+      in: world)
     return Budget(of: own.instances, goal)
   }
 }

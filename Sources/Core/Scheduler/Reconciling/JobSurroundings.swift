@@ -41,7 +41,9 @@ final class JobSurroundings: Surroundings {
   }
 
   func method(toUpdate allocation: StoredAllocation, to group: TaskGroup, of job: Job) -> UpdateMethod {
-    if allocation.groupName != group.name || UpdateEffect.runsOtherImage(allocation, than: group) { return .replacement }
+    if allocation.groupName != group.name || UpdateEffect.runsOtherImage(allocation, than: group) {
+      return .replacement
+    }
     if let known = methods[group.name]?[allocation.version] { return known }
 
     var method: UpdateMethod = .inPlace
@@ -64,7 +66,8 @@ final class JobSurroundings: Surroundings {
     if let suitability = suitability(of: job) { return suitability.fit(of: node, for: group) }
 
     guard let record = state.node(node) else { return .gone }
-    return record.value.schedulingEligibility != .eligible ? .closed : record.value.status == .ready ? .open : .unavailable
+    return record.value.schedulingEligibility != .eligible
+      ? .closed : record.value.status == .ready ? .open : .unavailable
   }
 
   func openNodes(for group: TaskGroup, of job: Job) -> [Identifier] {

@@ -47,7 +47,8 @@ struct Ledgers: Sendable {
       }
       ledger.update(known.places[group.name] ?? [], nodes: known.nodes, in: own.instances, goal)
       var stale: [String] { ledger.differences(from: Ledger(of: own.instances, goal)) }
-      assert(own.instances.count > Self.mostInstancesChecked || stale.isEmpty, "the ledger of \(key) is stale: \(stale)")
+      assert(
+        own.instances.count > Self.mostInstancesChecked || stale.isEmpty, "the ledger of \(key) is stale: \(stale)")
       entry.ledgers[group.name] = ledger
     }
 
@@ -108,7 +109,9 @@ extension WaitQueue {
   package mutating func isAtRest(_ key: JobKey, in cluster: ClusterSnapshot) -> Bool {
     let current = ledgers.current(of: key, in: cluster)
     let isDeploying = cluster.state.reader.currentDeployment(ofJob: key).map { $0.status != .successful } ?? false
-    let isQueued = cluster.state.reader.job(key).map { $0.spec.value.isLongRunning && $0.queued.values.contains { $0 > 0 } }
+    let isQueued = cluster.state.reader.job(key).map {
+      $0.spec.value.isLongRunning && $0.queued.values.contains { $0 > 0 }
+    }
     return !current.isEmpty && !isDeploying && isQueued != true && current.values.allSatisfy(\.isQuiet)
   }
 }

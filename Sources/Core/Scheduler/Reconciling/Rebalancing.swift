@@ -106,7 +106,7 @@ extension DryRun {
 
     var placement: Placement = .init()
     placement.id = Identifier(using: &random)
-        let request = PlacementRequest(at: Instance.Place(of: best.old.value), of: best.old.value.job, groupIndex: position)
+    let request = PlacementRequest(at: Instance.Place(of: best.old.value), of: best.old.value.job, groupIndex: position)
     let group = job.taskGroups[position]
     run.place(placement, for: request, in: group.name, group: group, choice: best.choice)
 
@@ -150,7 +150,9 @@ extension SchedulingRun {
     }
 
     var candidates: [Int32] = NodeSelection(job, columns).slots(columns)
-    _ = excludeByCSIVolumes(&candidates, for: PlacementRequest(succeeding: old, with: old.value.job, groupIndex: Int(old.value.groupIndex)), of: group)
+    _ = excludeByCSIVolumes(
+      &candidates, for: PlacementRequest(succeeding: old, with: old.value.job, groupIndex: Int(old.value.groupIndex)),
+      of: group)
 
     // Rule 5 comes before spreads and affinities, which are all that a rebalancing is for.
     let failed: Set<Identifier> = nodesWithRecentFailure(of: group)

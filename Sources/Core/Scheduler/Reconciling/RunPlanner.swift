@@ -73,7 +73,8 @@ final class RunPlanner: Planner {
     var trial = run
     let volumes = run.state.volumesToPrepareFor(old.value)
     let targets = Set(volumes.compactMap { $0.move?.target })
-    guard trial.place(user, with: volumes, among: targets, in: name, isDeployed: request.isDeployed, random: &random) != nil
+    guard
+      trial.place(user, with: volumes, among: targets, in: name, isDeployed: request.isDeployed, random: &random) != nil
     else { return PlacementAnswer() }
 
     run = trial
@@ -108,7 +109,9 @@ final class RunPlanner: Planner {
 
   func isInTheWay(_ allocation: Shared<StoredAllocation>, of group: TaskGroup, staysElsewhere: Bool) -> Bool {
     guard let placement = run.nodePlacements[group.name] else { return false }
-    if placement.quotaShortage != nil { return staysElsewhere || run.quotaShortage(of: group, replacing: allocation) == nil }
+    if placement.quotaShortage != nil {
+      return staysElsewhere || run.quotaShortage(of: group, replacing: allocation) == nil
+    }
     return !staysElsewhere && placement.hasMetDistinctRule && allocation.value.isKeptApart
   }
 

@@ -14,14 +14,18 @@ extension SchedulingRun {
     let world = JobSurroundings(of: key, state, columns: columns, now: now)
     if stored.hasContestedPlaces {
       let crowded = holdDistinctPlaces(of: spec.value, state.allocations(ofJob: key)).compactMap(state.allocation)
-      for allocation in crowded { world.crowded[allocation.value.groupName, default: []].insert(allocation.value.nodeID) }
+      for allocation in crowded {
+        world.crowded[allocation.value.groupName, default: []].insert(allocation.value.nodeID)
+      }
     }
     for group in spec.value.taskGroups where !heldGroups.contains(group.name) { queued[group.name] = 0 }
 
     let planner = RunPlanner(self, random: random)
     let reconciler = Reconciler(input(for: spec, of: stored, in: world), in: world, planner: planner)
     planner.reconciler = reconciler
-    for group in reconciler.presence { for name in group.formerNames { planner.run.present.renamed[name] = group.name } }
+    for group in reconciler.presence {
+      for name in group.formerNames { planner.run.present.renamed[name] = group.name }
+    }
 
     let outcome = reconciler.run { Identifier(using: &planner.random) }
     self = planner.run
@@ -31,7 +35,9 @@ extension SchedulingRun {
     take(outcome, of: spec.value, in: world)
     let triggers: [EvaluationTrigger] = [.allocReschedule, .maxDisconnectTimeout]
     let followUps = triggers.flatMap { trigger in
-      followUp(outcome.timeouts.filter { $0.trigger == trigger }.map { ($0.allocation, $0.due) }, because: trigger, random: &random)
+      followUp(
+        outcome.timeouts.filter { $0.trigger == trigger }.map { ($0.allocation, $0.due) }, because: trigger,
+        random: &random)
     }
     return finish(followUps: followUps, random: &random)
   }
@@ -93,11 +99,14 @@ extension SchedulingRun {
   private mutating func stopEverything() {
     for record in state.allocations(ofJob: key) where !record.value.isClientTerminal {
       let allocation = record.value
-      let loss: StopReason? = state.node(allocation.nodeID) == nil ? .nodeGone : state.isCutOff(allocation.nodeID) ? .nodeLost : nil
+      let loss: StopReason? =
+        state.node(allocation.nodeID) == nil ? .nodeGone : state.isCutOff(allocation.nodeID) ? .nodeLost : nil
 
       if !allocation.isServerTerminal {
         stop(record, loss ?? (allocation.isStandby ? .standbyCancelled : .jobStopped))
-        if !allocation.isStandby { annotations.desiredTGUpdates[allocation.groupName, default: DesiredUpdates()].stop += 1 }
+        if !allocation.isStandby {
+          annotations.desiredTGUpdates[allocation.groupName, default: DesiredUpdates()].stop += 1
+        }
       } else if state.contact(withNode: allocation.nodeID) == .down {
         // Nobody will report its end. Drains, dependencies and `max_running` would wait for that for ever.
         change(allocation.id) { $0.clientStatus = .lost }

@@ -38,7 +38,8 @@ extension SchedulingRun {
   /// The sets of old allocations that may be in each other's way.
   private var possibleSwaps: [Set<Identifier>] {
     // A replacement that is under way may free what another needs.
-    guard plan.placements.isEmpty, outcome?.isPreparing == false, !plan.changes.contains(where: \.releasesStandby) else { return [] }
+    guard plan.placements.isEmpty, outcome?.isPreparing == false, !plan.changes.contains(where: \.releasesStandby)
+    else { return [] }
 
     let byNode: [Identifier: [StoredAllocation]] = Dictionary(grouping: unplacedUpdates) {
       $0.job.value.runsOnEveryNode ? $0.nodeID : Identifier.none

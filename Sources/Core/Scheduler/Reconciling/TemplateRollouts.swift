@@ -35,7 +35,9 @@ public enum TemplateRollouts {
     var versions: [VariableRevision] = []
     for change in held where records.rollout.values.record(of: change, .promoted) == nil {
       guard let base = change.base, !versions.contains(base) else { continue }
-      let isProven = settled.contains { $0.id != starting.id && !$0.heldChanges.contains { $0.source == change.source } }
+      let isProven = settled.contains {
+        $0.id != starting.id && !$0.heldChanges.contains { $0.source == change.source }
+      }
       if !isProven { versions.append(base) }
     }
     return versions.sorted { $0.modifyIndex > $1.modifyIndex }
@@ -68,7 +70,9 @@ public enum TemplateRollouts {
       return halted(allocation.templates.waiting, by: halt.haltedBy, halt.reason)
     }
     for broken in heard where [.broken, .reverting].contains(broken.templates.phase) {
-      guard broken.templates.taken.contains(where: { records.rollout.values.record(of: $0, .halted) != nil }) else { continue }
+      guard broken.templates.taken.contains(where: { records.rollout.values.record(of: $0, .halted) != nil }) else {
+        continue
+      }
       return halted(broken.templates.taken, by: broken.id, broken.templates.failure)
     }
 

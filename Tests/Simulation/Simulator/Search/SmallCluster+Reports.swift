@@ -34,7 +34,9 @@ extension SmallCluster {
     if allocation.hasRestartGrant { return .restarting }
     if allocation.taskStates[SimulatedProcess.mainTask]?.state == .pending { return .restarted }
     if allocation.hasTemplateTurn { return allocation.condition.templates?.phase == .trying ? .tried : .took }
-    if lacksNewestValue(allocation), allocation.condition.templates?.waiting != [change(to: values.count - 1)] { return .asked }
+    if lacksNewestValue(allocation), allocation.condition.templates?.waiting != [change(to: values.count - 1)] {
+      return .asked
+    }
     return awaitsVerdict(allocation) ? .judged : nil
   }
 
@@ -46,7 +48,8 @@ extension SmallCluster {
 
   private func checkStatus(of allocation: StoredAllocation) -> ReportedCheck {
     var check = ReportedCheck()
-    let works = allocation.job.value.flaw == .sound && values[rendered[allocation.id] ?? 0] && !sick.contains(allocation.id)
+    let works =
+      allocation.job.value.flaw == .sound && values[rendered[allocation.id] ?? 0] && !sick.contains(allocation.id)
     check.status = works ? .passing : .critical
     return check
   }
@@ -110,7 +113,9 @@ extension SmallCluster {
     command { $0.report([change], from: allocation.nodeID) }
   }
 
-  private mutating func advanceTurn(by news: News, of allocation: StoredAllocation, _ condition: inout AllocationCondition) {
+  private mutating func advanceTurn(
+    by news: News, of allocation: StoredAllocation, _ condition: inout AllocationCondition
+  ) {
     var status = condition.templates ?? TemplateStatus()
     switch news {
     case .asked:

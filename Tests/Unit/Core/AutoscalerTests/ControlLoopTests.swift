@@ -311,7 +311,9 @@ struct ScalingControlLoopTests {
   }
 
   @Test(arguments: [(0, "waiting"), (1, "scaled")] as [(UInt32, String)], [TaskRunState.dead, .pending])
-  mutating func aGroupWithDataDoesNotShrinkOntoASickOrStartingInstance(expected: (UInt32, String), state: TaskRunState) throws {
+  mutating func aGroupWithDataDoesNotShrinkOntoASickOrStartingInstance(expected: (UInt32, String), state: TaskRunState)
+    throws
+  {
     let (sick, status) = expected
     try cluster.add(node: "a")
     var job = scaledJob(check("pass-through"))

@@ -346,7 +346,8 @@ import Testing
     try web.report(old[0], passes: recovers)
     try web.report(old[1], passes: false)
     try web.evaluate()
-    #expect(Set(web.instances.filter { $0.standing == .fallen }.map(\.holder)) == Set(old[(recovers ? 1 : 0)...1].map(\.id)))
+    #expect(
+      Set(web.instances.filter { $0.standing == .fallen }.map(\.holder)) == Set(old[(recovers ? 1 : 0)...1].map(\.id)))
     #expect(web.cluster.deployment("web")?.taskGroups["web"]?.desiredTotal == (recovers ? 2 : 1))
   }
 

@@ -70,12 +70,19 @@ import Testing
   @Test(arguments: [3, 4]) func aTemplatesTurnLetsNoDrainPassAMissingInstance(nodes: Int) throws {
     var web = try ServingCluster(onePerNode(count: 4), nodes: nodes)
     let restarting = web.live[0]
+    try web.report(restarting) { $0.condition?.templates = ServingCluster.askingForTurn }
+    try #require(try web.orderTemplates() == [.take])
+
     try web.beginDrain(restarting.nodeID)
     try web.report(restarting, passes: false) {
       $0.condition?.templates = TemplateStatus()
       $0.condition?.templates?.phase = .trying
     }
 
+    try web.evaluate()
+    #expect(web.isLive(restarting))
+
+    try web.report(restarting)
     try web.evaluate()
     #expect(web.isLive(restarting) == (nodes == 3))
   }

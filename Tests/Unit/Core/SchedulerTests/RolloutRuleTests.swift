@@ -83,7 +83,6 @@ import Testing
     #expect(web.releases == ["b", "a"])
   }
 
-
   @Test(arguments: [true, false]) func eachInstanceReturnsToItsLastAvailableVersionUnlessItHasData(hasData: Bool) throws
   {
     func job(_ release: String) -> Job { Self.job(release, count: 3, hasData: hasData) }
@@ -206,7 +205,6 @@ import Testing
     #expect(web.releases == Array(repeating: "a", count: count) && web.cluster.deployment("web")?.status == .failed)
   }
 
-
   @Test func aLowerCountSparesAServingInstanceThatIsBeingDrained() throws {
     var web = try ServingCluster(ServingCluster.job("a", count: 3))
     let old = web.live
@@ -322,7 +320,6 @@ import Testing
     #expect(failures.map { $0 != nil } == [false, false, true])
   }
 
-
   @Test(arguments: [true, false]) func aFailedVersionDisplacesAReturningOriginalOnlyIfItServes(serves: Bool) throws {
     func job(_ release: String) -> Job {
       ServingCluster.job(release, count: 1) {
@@ -405,7 +402,6 @@ import Testing
     try web.settle()
     #expect(web.live.map(\.groupName) == ["front", "front"] && web.cluster.deployment("web")?.status == .successful)
   }
-
 
   @Test func aFailedScalingForbidsNothing() throws {
     func job(count: Int) -> Job {

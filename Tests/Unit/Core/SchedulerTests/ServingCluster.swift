@@ -150,7 +150,9 @@ extension ServingCluster {
   }
 
   var records: JobRecords.Group? { stored?.records?.groups["web"] }
-  var instances: [Instance] { records?.instances.map(\.value.value).filter { !$0.isRetired && !$0.place.isCanary } ?? [] }
+  var instances: [Instance] {
+    records?.instances.map(\.value.value).filter { !$0.isRetired && !$0.place.isCanary } ?? []
+  }
 
   mutating func forgetRecords() throws {
     var plan = PlanResult()

@@ -79,8 +79,10 @@ import Testing
 
   private func heldVersions() throws -> [UInt64] {
     let first = try #require(cluster.reader.allocation(ids[0])).value
-    return TemplateRollouts.heldVersions(inGroup: first.groupName, of: first.jobKey, on: first.nodeID, in: cluster.reader)
-      .map(\.modifyIndex)
+    return TemplateRollouts.heldVersions(
+      inGroup: first.groupName, of: first.jobKey, on: first.nodeID, in: cluster.reader
+    )
+    .map(\.modifyIndex)
   }
 
   private var avoided: [SourceChange] {
