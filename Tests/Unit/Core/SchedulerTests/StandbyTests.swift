@@ -84,6 +84,13 @@ import Testing
     #expect(cluster.running("web").map(\.nodeID) == [identifier(1), node.id])
   }
 
+  private static func fillNode(_ job: inout Job) {
+    var network = NetworkResource()
+    network.reservedPorts = [makePort("http", 80)]
+    job.taskGroups[0].networks = [network]
+    job.taskGroups[0].tasks[0].resources?.memoryMB = 7000
+  }
+
   @Test(arguments: [JobType.service, .system])
   mutating func aStandbyNeedsNoRoomOfItsOwnAndANewerVersionTakesItsPlace(type: JobType) throws {
     try begin(Self.job("a", type: type, Self.fillNode))
