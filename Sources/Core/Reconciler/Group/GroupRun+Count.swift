@@ -100,7 +100,7 @@ extension GroupRun {
 
     if holder.isCutOff || holder.isForcedToMove || holder.isDown { return 1 }
     if goal.isLongRunning, !holder.mayServe { return 2 }
-    return member.successor == nil ? 3 : 4
+    return member.successor?.isLive == true ? 4 : 3
   }
 
   /// Whether a surplus instance may run on while the new version can still fail to be prepared.

@@ -83,7 +83,7 @@ import Testing
     if !valueComesFirst { try setValue() }
 
     let step = RestartStep(of: try #require(web.stored), among: serving.map(\.id), size: 1, web.cluster.reader)
-    #expect(step.batch.isEmpty)
+    #expect(step.batch.isEmpty == reachesOthers)
   }
 
   @Test func aValueThatIsReportedAfterTheRevertHasBegunIsUntriedToo() throws {
