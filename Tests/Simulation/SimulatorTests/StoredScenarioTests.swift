@@ -42,7 +42,8 @@ import Testing
     .joined()
     let mutants = try text(of: "Tests/Simulation/Mutants/mutants.toml")
 
-    for rule in Set(Rule.allCases).subtracting(Rule.knownFailures) {
+    // The plan validator has tests of its own.
+    for rule in Set(Rule.allCases).subtracting(Rule.knownFailures + [.brokenInvariant]) {
       let isShown =
         stories.contains("[.\(rule),") || stories.contains(".\(rule)]") || mutants.contains("rule = \"\(rule)\"")
       #expect(isShown, "nothing shows that \(rule) fires")

@@ -8,6 +8,10 @@ extension State {
   /// Property 8: where a leader is at rest, a new one that collects all garbage places and stops nothing.
   /// - Returns: what it does otherwise.
   func differenceOfNewLeader(at now: Timestamp) -> String? {
+    // An evaluation does at once what is due within a second.
+    let timers = reader.evaluations.compactMap { $0.value.value.status == .pending ? $0.value.value.waitUntil : nil }
+    if timers.contains(where: { $0 <= now + .seconds(1) }) { return nil }
+
     var state = self
     var duties = Duties(configuration: DutyConfiguration(), random: RandomBits(seed: 1))
     duties.begin(state, now: now)
