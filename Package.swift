@@ -531,8 +531,8 @@ let testTargets: [Target] = [
   tests(
     "Interface/APITests",
     [
-      "ACL", "API", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Replica", "Server", "State", "TestKit",
-      "Transport",
+      "ACL", "API", "Async", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Replica", "Server", "State",
+      "TestKit", "Transport",
     ]),
   tests(
     "Interface/AgentTests",

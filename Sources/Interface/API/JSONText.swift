@@ -14,11 +14,6 @@ struct JSONText: Sendable {
   /// The longest answer that is sent in one piece.
   static let wholeBytes: Int = 256 << 10
   private static let pieceBytes: Int = 64 << 10
-  /// A reader that takes longer for one piece loses its answer, and frees the thread.
-  private static let pieceTimeout: Nanoseconds = .seconds(120)
-  /// A writer cannot pause in the middle of a record, so it waits for its reader on a thread. Their number bounds the memory of all long
-  /// answers together; further ones wait their turn. There are more of them than one address may have connections by default.
-  private static let writers: BlockingPool = BlockingPool(named: "long-answer", threads: 128)
 
   /// Nil if the text is long.
   let whole: [UInt8]?
@@ -45,7 +40,7 @@ struct JSONText: Sendable {
     return response
   }
 
-  func send(to body: HTTPBodyWriter) async throws {
+  func send(to body: HTTPBodyWriter, on threads: AnswerThreads = .shared) async throws {
     if let whole { return try await body.write(whole) }
 
     let (pieces, output) = AsyncThrowingStream<[UInt8], any Error>.makeStream()
@@ -58,16 +53,18 @@ struct JSONText: Sendable {
       credit.signal()
     }
 
-    Self.writers.submit {
+    threads.submit {
       var writer = JSONWriter(pretty: isPretty, pieceBytes: Self.pieceBytes) { piece in
         output.yield(piece)
-        return credit.wait(until: Linux.Clock.monotonicNanoseconds + Self.pieceTimeout.count)
-          && !cancellation.isCancelled
+        return threads.waitForReader(credit) && !cancellation.isCancelled
       }
       write(&writer)
-      output.yield(writer.bytes() + ending)
-      output.finish(
-        throwing: writer.isAbandoned ? APIError(.serviceUnavailable, "the answer was read too slowly") : nil)
+      let rest: [UInt8] = writer.bytes()
+      if writer.isAbandoned {
+        return output.finish(throwing: APIError(.serviceUnavailable, "the answer was read too slowly"))
+      }
+      output.yield(rest + ending)
+      output.finish()
     }
 
     for try await piece in pieces {

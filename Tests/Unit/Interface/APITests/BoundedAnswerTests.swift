@@ -1,3 +1,4 @@
+import Async
 import Codec
 import HTTP
 import Model
@@ -32,6 +33,32 @@ import Testing
       try await endless.send(to: HTTPBodyWriter(forwardingTo: { _ in throw CancellationError() }))
     }
     try await until("the first attempt and the thread have ended") { ends.withLock { $0 } == 2 }
+  }
+
+  @Test(arguments: [false, true]) func aStalledReaderGivesWayOnlyToAnother(anotherWaits: Bool) async throws {
+    let threads = AnswerThreads(count: 1, patience: .milliseconds(20))
+    let value: String = text(1 << 20)
+    let long = JSONText { value.write(to: &$0) }
+    let hasStalled = Locked<Bool>(false)
+    let mayRead = Locked<Bool>(false)
+    let stalling = HTTPBodyWriter(forwardingTo: { _ in
+      hasStalled.withLock { $0 = true }
+      try await until("the reader goes on") { mayRead.withLock { $0 } }
+    })
+    let first = Task { try await long.send(to: stalling, on: threads) }
+    try await until("the first answer has the thread") { hasStalled.withLock { $0 } }
+
+    if anotherWaits {
+      let received = Locked<[UInt8]>([])
+      try await long.send(to: HTTPBodyWriter(forwardingTo: { piece in received.withLock { $0 += piece } }), on: threads)
+      #expect(received.withLock { $0 } == JSON.encode(value))
+    } else {
+      await sleep(for: .milliseconds(200))
+    }
+
+    mayRead.withLock { $0 = true }
+    let isComplete: Bool = (try? await first.value) != nil
+    #expect(isComplete == !anotherWaits)
   }
 
   @Test func anOutlineHasNoTasks() async throws {
