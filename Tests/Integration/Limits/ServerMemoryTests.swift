@@ -45,6 +45,18 @@ import Testing
     }
   }
 
+  @Test func snapshotsOfALargeJobTakeTurns() async throws {
+    try await Scratch.with { scratch in
+      let server = try Agent(scratch, .server)
+      try await server.start()
+      try await register("large", count: 0, programKB: 9000, #""Type": "batch", "ParameterizedJob": {}"#, on: server)
+      let cap: Int = try peakMB(of: server) + Self.capMB
+
+      #expect(try await callAtOnce("/v1/operator/snapshot", on: server))
+      #expect(try peakMB(of: server) < cap)
+    }
+  }
+
   /// Returns what a path's parameter stands for, by a segment before it.
   private func fill(_ server: Agent) async throws -> [String: String] {
     let worker = try Agent(

@@ -1,3 +1,4 @@
+internal import Async
 internal import Codec
 internal import Glibc
 internal import Linux
@@ -8,14 +9,18 @@ internal import Storage
 
 /// Snapshots that leave the server, or come back to it, as files of their own.
 extension ServerDisk {
+  /// Each export holds a few copies of the state's largest record, so callers take turns. Nor must the consensus wait behind them.
+  private static let exports: BlockingPool = BlockingPool(named: "server-export", threads: 2)
+
   /// Writes a saved state beside the snapshots.
   func export(_ order: SnapshotOrder, keys: [Blob], passphrase: [UInt8]?) async throws -> (
     file: TemporaryFile, size: UInt64
   ) {
     let file = TemporaryFile(path(for: "export"))
-    return (
-      file, try await blocking { try SnapshotFile.save(order, keys: keys, passphrase: passphrase, to: file.path) }
-    )
+    let size: UInt64 = try await Self.exports.run {
+      try SnapshotFile.save(order, keys: keys, passphrase: passphrase, to: file.path)
+    }
+    return (file, size)
   }
 
   /// Reads a snapshot's file.
