@@ -20,7 +20,7 @@ import Testing
     #expect(grown.isEmpty, "\(grown)")
 
     try await server.run(makeJob("stays"))
-    #expect(await sizes(of: server)[".state.reader.jobs"] == 1, "what stays is counted")
+    #expect(await sizes(of: server)[".state.reader.storage.tables.jobs"] == 1, "what stays is counted")
     try await server.remove()
   }
 
