@@ -18,12 +18,14 @@ public enum DriverConfig {
     guard ["exec", "java", "qemu"].contains(driver) || ContainerOptions.drivers.contains(driver) else { return [] }
     let needsKVM: Bool = driver == "qemu" && QemuOptions.kvmUse(of: config) == .required
     let runtime: [String] = ContainerOptions.usesGVisor(config) ? [ContainerOptions.gVisorAttribute(of: driver)] : []
+    let shapesRoot: Bool = ["chroot_env", "writable_dirs"].contains { config[$0]?.arrayValue != nil }
+    let features: [String] = runtime + (shapesRoot ? ["serai.root_options"] : [])
     return ["cpu_hard_limit", "hugepages", "io_weight"].filter { option in
       switch config[option] {
       case nil, .null?, .bool(false)?, .string("false")?, .string("0")?: false
       default: true
       }
-    }.map(attribute(of:)) + (needsKVM ? [QemuOptions.kvmAttribute] : []) + runtime
+    }.map(attribute(of:)) + (needsKVM ? [QemuOptions.kvmAttribute] : []) + features
   }
 
   /// The keys of a driver's `config` block; nil for a driver that is not known here.

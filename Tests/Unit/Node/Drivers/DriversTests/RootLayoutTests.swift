@@ -1,6 +1,8 @@
+import Codec
 import Isolation
 import Linux
 import Locks
+import Model
 import TestKit
 import Testing
 
@@ -70,6 +72,14 @@ import Testing
     #expect(layout.needs.map(\.name) == [folder.file("opt/app")])
     #expect(layout.notes.count == 2)
     #expect(try fileNames(in: folder.file("task/opt")) == ["new"])
+  }
+
+  @Test(arguments: ["chroot_env", "writable_dirs"]) func anOptionForTheRootNeedsANodeThatKnowsIt(option: String) {
+    var config: JSONObject = ["command": "app"]
+    #expect(DriverConfig.attributes(neededBy: config, driver: "exec").isEmpty)
+
+    config[option] = .array(["/usr"])
+    #expect(DriverConfig.attributes(neededBy: config, driver: "exec").map { Node.featureAttributes[$0] } == ["true"])
   }
 
   @Test func aSilentMountIsCoveredAndNeverCopied() {
