@@ -186,11 +186,44 @@ import Testing
       let narrow = "chroot_env = [\"/bin\", \"/lib\", \"/lib64\", \"/usr\", \"/var\"]"
       #expect(try await output(agent, "all", "ls /etc/hosts /var/lib") == "/etc/hosts\n")
       #expect(try await output(agent, "narrow", "ls -d /etc/hosts /var/lib /usr", config: narrow) == "/usr\n")
+      #expect(try await output(agent, "daemon", "id -u", task: "user = \"daemon\"", config: narrow) == "1\n")
 
       try await agent.submit("writer", shellJob("writer", type: "batch", script: "touch /usr/local/new"))
       try await until("the option is named") {
         try await agent.allocations(of: "writer").contains { $0.task.messages.joined().contains("writable_dirs") }
       }
+    }
+  }
+
+  @Test func theHostsLinksLeadToTheJobsFilesAndMounts() async throws {
+    try await Scratch.with { scratch in
+      let host = try await OwnHost(scratch)
+      try await host.shell(
+        """
+        cd /usr/local; mkdir -p 7/data; echo host >7.conf
+        ln -s 7 stable; ln -s stable current; ln -s 7.conf app.conf; ln -s loop loop
+        """)
+      let template = "template {\n data = \"own\"\n destination = \"usr/local/7.conf\"\n}"
+      let mount = "mount {\n type = \"tmpfs\"\n target = \"/usr/local/7/data\"\n}"
+
+      let script = "cd /usr/local; stat -f -c %T current/data; cat app.conf"
+      #expect(try await output(try await host.agent(), "app", script, task: template, config: mount) == "tmpfs\nown")
+    }
+  }
+
+  @Test func aRunningTaskDoesNotSeeANewDropInOfTheAgent() async throws {
+    try await Scratch.with { scratch in
+      let host = try await OwnHost(scratch)
+      try await host.shell("mkdir -p /etc/systemd/system")
+      let agent = try await host.agent()
+      try await agent.submit("app", shellJob("app", script: "exec sleep 987"))
+      let running = try await agent.allocation(of: "app", being: "running")
+
+      try await host.shell(
+        "cd /etc/systemd; mkdir system/serai.service.d; touch system/serai.service.d/proxy.conf open")
+      let script = "find /etc/systemd -type f"
+      let seen = try await agent.succeeds("alloc", "exec", "-i=false", running.id, "/bin/sh", "-c", script)
+      #expect(seen == "/etc/systemd/open\n")
     }
   }
 

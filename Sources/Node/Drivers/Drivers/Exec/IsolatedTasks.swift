@@ -24,7 +24,9 @@ struct IsolatedTasks: Sendable {
       taskDirectory: task.directories.task, layersDirectory: task.directories.layers, entries: entries(for: config))
     sandbox.isRootReadOnly = config.isRootReadOnly
     sandbox.user = try user(of: task)
-    sandbox.directoryAccount = task.directoryAccount
+    // A narrowed root may lack the /etc/passwd that defines the user.
+    let needsAccount: Bool = config.chroot != nil && !Self.namesNobody(task.user)
+    sandbox.directoryAccount = needsAccount ? task.hostAccount : task.directoryAccount
     sandbox.userNamespace = try userIDs(of: task, config).range
     let writesLogs = sandbox.userNamespace != nil || !mayActAsRoot(task, config)
     // A mount of its own, so that it cannot be renamed. Its sticky bit and the owner of the supervisor's files protect

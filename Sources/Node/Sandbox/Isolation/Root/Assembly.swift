@@ -12,6 +12,8 @@ import Linux
 extension Child {
   /// Where the task's directory is seen without the mounts on it.
   private static let jobPlace: String = "/.job"
+  /// The kernel follows no more links in one path.
+  private static let mostLinks: Int = 40
 
   private struct Assembly {
     let entry: ChrootEntry
@@ -67,6 +69,18 @@ extension Child {
     let ofJob = try jobEntries(at: path)
     let ofHost = try hostEntries(at: assembly.hostPath(of: path), reader: assembly.reader)
 
+    /// Whether a link leads to a name beside it that has files or mounts of the job, which the host's side lacks.
+    func leadsToJob(_ text: String) -> Bool {
+      var name = text
+      for _ in 0..<Self.mostLinks {
+        let hasMount = assembly.mountTargets.contains { Self.isPath($0, within: "\(path)/\(name)") }
+        if hasMount || ofJob[name] != nil { return true }
+        guard case .link(let next) = ofHost[name] else { break }
+        name = next
+      }
+      return false
+    }
+
     for name in Set(ofJob.keys).union(ofHost.keys) {
       let target = "\(path)/\(name)"
       let hostPath = assembly.hostPath(of: target)
@@ -90,7 +104,7 @@ extension Child {
         try directory.makeSymbolicLink(name, to: text)
       case (.file, _):
         try directory.makeSymbolicLink(name, to: Self.jobPlace + target)
-      case (nil, .link(let text)) where text.contains("/"):
+      case (nil, .link(let text)) where text.contains("/") || leadsToJob(text):
         // Programs read such links, as /etc/localtime. Those within a directory change with each version of a library.
         try directory.makeSymbolicLink(name, to: text)
       case (nil, _):
