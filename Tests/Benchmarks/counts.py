@@ -23,14 +23,17 @@ EVENTS: dict[str, tuple[str, str]] = {
     "processes": ("task/task_newtask", "!(clone_flags & 0x10000)"),
     "mounts": ("syscalls/sys_enter_move_mount", "flags != 0"),
 }
+# A bridge task's /etc is assembled around its resolv.conf, with a bind for each of the host's directories there.
+BINDS: int = sum(entry.is_dir(follow_symlinks=False) for entry in os.scandir("/etc"))
+CALLS_PER_BIND: int = 14
 # About an eighth above what is reached with cgroup v1, which needs more than v2. On a slow host each bridge task also starts
 # a DNS standby, which takes one process and 600 calls.
 LIMITS: dict[str, dict[str, int]] = {
     "host": {"system calls": 1500, "processes": 4, "mounts": 49},
-    "bridge": {"system calls": 3300, "processes": 7, "mounts": 50},
+    "bridge": {"system calls": 3300 + CALLS_PER_BIND * BINDS, "processes": 7, "mounts": 46 + BINDS},
     "container": {"system calls": 3900, "processes": 10, "mounts": 45},
 }
-# The first ones make the bridge and the snapshot of /etc.
+# The first ones make the bridge.
 WARM_UP: int = 3
 ROUNDS: int = 3
 
