@@ -129,7 +129,6 @@ enum WireSamples {
     standard.capabilities = []
     standard.limits.devices = []
     standard.logsRefusedCalls = true
-    standard.sharesMounts = true
     standard.cgroupOverride = .below("a/b")
 
     var container = plain

@@ -32,6 +32,13 @@ import Testing
     try expectPinned([try WireSamples.record()], as: PinnedBytes.records)
   }
 
+  @Test func theSharingOfMountsReachesTheSupervisor() throws {
+    var sharing: TaskSpec = spec
+    sharing.sandbox.sharesMounts = true
+    #expect(try TaskSpec(decoding: sharing.encoded).sandbox.sharesMounts)
+    #expect(try !TaskSpec(decoding: spec.encoded).sandbox.sharesMounts)
+  }
+
   @Test func aMissingFieldReadsAsZeroAndNotAsTheDefaultOfItsType() throws {
     let limits = try CgroupLimits(decoding: [])
     #expect(limits.cpuShares == 0 && limits.pids == nil && limits.devices == nil && limits.oomKillsAll)
