@@ -1,4 +1,5 @@
 import Codec
+import Glibc
 import HTTP
 import Linux
 import Testing
@@ -78,6 +79,34 @@ import Testing
         _ = try await agent.request(.get, "/v1/client/gc")
         return !Files.exists("\(agent.dataFolder)/alloc/\(old.id)")
       }
+      try await agent.stop("keeps")
+    }
+  }
+
+  @Test func aFullNodeCollectsEndedWorkButNoWaitingDisk() async throws {
+    try await Scratch.with { scratch in
+      let disk = scratch.folder + "/disk"
+      try Files.makeDirectories(disk)
+      try #require(mount("tmpfs", disk, "tmpfs", 0, "size=250m") == 0, "errno \(errno)")
+      scratch.atEnd { _ = umount2(disk, Int32(MNT_DETACH)) }
+
+      let agent = try Agent(scratch, .both, clientSettings: "gc_interval = \"1s\"", dataFolder: disk + "/data")
+      try await agent.start()
+      try await agent.submit(
+        "ends", shellJob("ends", type: "batch", script: "true", group: "ephemeral_disk { size = 110 }"))
+      let ended = try await agent.allocation(of: "ends", being: "complete")
+      try await agent.submit("keeps", job("sticky = true\n size = 110", version: "1"))
+      let old = try await agent.allocation(of: "keeps", being: "running")
+      try await until("it has written") { try haveWritten([old.id], agent, old) }
+
+      try await agent.succeeds("node", "drain", "-self", "-enable", "-yes")
+      _ = try await agent.allocation(of: "keeps", being: "complete")
+      let free = try FileDescriptor.open(disk, .directory).fileSystem().availableBytes
+      try await scratch.shell("fallocate -l \(free - (1 << 20)) \(disk)/filler")
+      try await until("the ended work is collected") { !Files.exists("\(agent.dataFolder)/alloc/\(ended.id)") }
+
+      try await scratch.shell("sleep 2; rm \(disk)/filler")
+      #expect(try haveWritten([old.id], agent, old))
       try await agent.stop("keeps")
     }
   }

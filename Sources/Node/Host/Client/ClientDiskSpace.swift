@@ -124,7 +124,7 @@ extension Client {
   private func collectableDisks() async -> [(id: Identifier, disk: SizedDisk)] {
     guard runners.values.contains(where: { $0.directory.geometry != nil }) else { return [] }
 
-    let ended: [GarbageCollection.Candidate] = await endedAllocations().filter { !$0.hasDisk }
+    let ended: [GarbageCollection.Candidate] = await endedAllocations()
     return ended.sorted { $0.finishedAt < $1.finishedAt }.compactMap { candidate in
       guard let directory = runners[candidate.id]?.directory, directory.geometry != nil else { return nil }
       return (candidate.id, directory.disk)

@@ -39,18 +39,17 @@ extension Client {
   /// Deletes the directories of all ended allocations that have no wanted disk, and of those that nobody knows.
   public func collectGarbage() async {
     _ = await waitUntil(within: Self.confirmationTime) { runners.keys.allSatisfy(updates.isConfirmed) }
-    await removeAndWait(await endedAllocations().filter { !$0.hasDisk }.map(\.id))
+    await removeAndWait(await endedAllocations().map(\.id))
     await sweepOrphans()
   }
 
   /// Only those whose end the servers have confirmed: one that was forgotten before that would be started again.
+  /// A disk that its instance still wants is no garbage, however full the node is.
   func endedAllocations() async -> [GarbageCollection.Candidate] {
     var ended: [GarbageCollection.Candidate] = []
     for (id, runner) in runners where !destroying.contains(id) {
-      if await runner.isFinished, updates.isConfirmed(id) {
-        let hasDisk: Bool = await runner.retainsDisk
-        if hasDisk, await runner.requiresDisk { continue }
-        ended.append(GarbageCollection.Candidate(id: id, finishedAt: await runner.finishedAt, hasDisk: hasDisk))
+      if await runner.isFinished, updates.isConfirmed(id), await !runner.retainsDisk {
+        ended.append(GarbageCollection.Candidate(id: id, finishedAt: await runner.finishedAt))
       }
     }
     return ended
@@ -76,11 +75,7 @@ extension Client {
       fullness: storage.map { .init(diskPercent: $0.usedPercent, inodePercent: $0.inodesUsedPercent) },
       limits: configuration.garbageCollection, now: Moment.now.wall)
     for id in victims {
-      if await runners[id]?.retainsDisk == true {
-        log.warn("deleting an instance's disk, because the file system is full", ["alloc_id": id.description])
-      } else {
-        log.info("deleting an ended allocation's directory to free space", ["alloc_id": id.description])
-      }
+      log.info("deleting an ended allocation's directory to free space", ["alloc_id": id.description])
     }
     await removeAndWait(victims)
 

@@ -3,12 +3,10 @@ internal import Codec
 
 /// Which directories of ended allocations go. Pure.
 enum GarbageCollection {
-  /// An ended allocation that this client still keeps.
+  /// An ended allocation that this client still keeps, and whose data no instance wants.
   struct Candidate: Equatable, Sendable {
     var id: Identifier
     var finishedAt: Timestamp
-    /// It has data that its instance still wants.
-    var hasDisk: Bool = false
   }
 
   /// How full the file system of the allocation directories is.
@@ -17,20 +15,13 @@ enum GarbageCollection {
     var inodePercent: Double
   }
 
-  /// Above this use of space or inodes the node itself is at stake.
-  private static let criticalPercent: Double = 99
-
   /// The allocations to delete now: the longest ended first, as many as are too many, and one more when the disk is too
-  /// full (the next look, after it has gone, decides about another). A wanted disk goes only as the last resort.
+  /// full (the next look, after it has gone, decides about another).
   static func victims(
     _ candidates: [Candidate], total: Int, fullness: Fullness?, limits: ClientConfiguration.GarbageCollection,
     now: Timestamp
   ) -> [Identifier] {
-    let all: [Candidate] = candidates.sorted { ($0.finishedAt, $0.id) < ($1.finishedAt, $1.id) }
-    let oldestFirst: [Candidate] = all.filter { !$0.hasDisk }
-    if oldestFirst.isEmpty, let fullness, max(fullness.diskPercent, fullness.inodePercent) > criticalPercent {
-      return all.prefix(1).map(\.id)
-    }
+    let oldestFirst: [Candidate] = candidates.sorted { ($0.finishedAt, $0.id) < ($1.finishedAt, $1.id) }
 
     // An end in the future is from before the clock was set back.
     let unspared: Int = oldestFirst.count { $0.finishedAt + limits.grace <= now || $0.finishedAt > now + limits.grace }

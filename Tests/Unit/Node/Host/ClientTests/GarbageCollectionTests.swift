@@ -24,18 +24,4 @@ import Testing
     limits.grace = .minutes(9)
     #expect(victims(total: 99) == [] && victims(total: 99, diskPercent: 81) == [2])
   }
-
-  @Test func aWantedDiskGoesLastAndOnlyOnAFullFileSystem() {
-    let disk = GarbageCollection.Candidate(id: Identifier(high: 0, low: 1), finishedAt: .zeroValue, hasDisk: true)
-    let other = GarbageCollection.Candidate(id: Identifier(high: 0, low: 2), finishedAt: .zeroValue)
-    func victims(_ candidates: [GarbageCollection.Candidate], percent: Double) -> [Identifier] {
-      GarbageCollection.victims(
-        candidates, total: 9_999, fullness: .init(diskPercent: percent, inodePercent: 0), limits: .init(),
-        now: Timestamp(nanoseconds: 1 << 50))
-    }
-
-    #expect(victims([disk, other], percent: 100) == [other.id])
-    #expect(victims([disk], percent: 95) == [])
-    #expect(victims([disk], percent: 100) == [disk.id])
-  }
 }
