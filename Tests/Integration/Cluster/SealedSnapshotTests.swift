@@ -64,9 +64,13 @@ import Testing
     }
   }
 
-  @Test func aBackupTokenCanSeal() async throws {
+  @Test(arguments: [false, true]) func aBackupTokenCanSealUnlessThatAddsKeys(hasKeyFile: Bool) async throws {
     try await Scratch.with { scratch in
-      let agent = try Agent(scratch, .server, settings: "acl { enabled = true }")
+      let key = scratch.folder + "/named.key"
+      try Files.replace(key, with: Array(Blob([UInt8](repeating: 9, count: 32)).base64.utf8))
+      let agent = try Agent(
+        scratch, .server, settings: "acl { enabled = true }",
+        serverSettings: hasKeyFile ? "variables_key_file = \"\(key)\"" : "")
       try await agent.start()
       let admin = try await Operator.bootstrapping(agent)
       try await admin.succeeds(
@@ -76,6 +80,10 @@ import Testing
       var backup = Operator(agent: agent, token: token.filter { !$0.isWhitespace })
       try await backup.succeeds("operator", "snapshot", "save", "plain.snap")
       backup.environment = ["SERAI_SNAPSHOT_PASSPHRASE": "correct horse"]
+      if hasKeyFile {
+        try await backup.expect("serai operator snapshot save sealed.snap", code: 1, says: "Permission denied")
+        backup.token = admin.token
+      }
       try await backup.succeeds("operator", "snapshot", "save", "sealed.snap")
       #expect(try await backup.succeeds("operator", "snapshot", "inspect", "sealed.snap").contains("= sealed"))
     }

@@ -69,7 +69,12 @@ let operatorRoutes: [Route] = [
     return try request.json(answer)
   },
   Route([.get], "/v1/operator/snapshot", .server, .cluster(.snapshotSave)) { request, context in
-    let snapshot = try await context.theServer().snapshots.saveSnapshot(passphrase: try passphrase(request))
+    let snapshots = try context.theServer().snapshots
+    let chosen = try passphrase(request)
+    // The caller chooses the passphrase, and so can read every key under the seal.
+    if chosen != nil, snapshots.sealsOperatorsKeys { try request.require(.management) }
+
+    let snapshot = try await snapshots.saveSnapshot(passphrase: chosen)
     var headers = request.indexHeaders(snapshot.index)
     headers["Content-Type"] = "application/octet-stream"
     headers["Digest"] = "sha-256=" + (try await checksum(of: snapshot))

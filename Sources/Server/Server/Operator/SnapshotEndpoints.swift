@@ -36,6 +36,9 @@ public struct SnapshotEndpoints: Subsystem {
     }
   }
 
+  /// Whether a sealed snapshot has keys that a plain one lacks, those of `variables_key_file`.
+  public var sealsOperatorsKeys: Bool { !configuration.namedVariableKeys.isEmpty }
+
   /// Takes a snapshot of the state as it is durable now.
   ///
   /// It carries the keys that the servers have made, or it could not restore the variables and the cluster's CA. They add little
