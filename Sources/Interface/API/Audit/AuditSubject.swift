@@ -33,6 +33,15 @@ extension Route {
     }
   }
 
+  /// The same for an object of the request's namespace that an item of the query names.
+  func about(queryItem item: String) -> Route {
+    var route: Route = self
+    route.subjectsInBody = { request in
+      [AuditSubject(name: request.query[item] ?? "", namespace: request.singleNamespace)]
+    }
+    return route
+  }
+
   /// What the request acts on; nothing if its body cannot be read, which the handler refuses.
   /// - Parameter isTrusted: whether the caller is worth the reading of a large body.
   func subjects(of request: inout APIRequest, _ context: APIContext, isTrusted: Bool) async -> [AuditSubject] {

@@ -25,7 +25,8 @@ let volumeBackupRoutes: [Route] = [
       try request.optionalIdentifier("backup_id"), try request.backupQuery(),
       on: try request.optionalIdentifier("node_id"))
     return try request.answer(volume)
-  },
+  }
+  .about(queryItem: "volume"),
 ]
 
 extension APIRequest {

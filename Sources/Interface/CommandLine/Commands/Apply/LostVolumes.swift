@@ -49,11 +49,13 @@ extension Invocation {
     let backups: [VolumeBackup] = try client.get("/v1/volumes/backups", query, namespace: volume.namespace)
     guard let newest = backups.last else { return }
 
-    let from = policy.bucket.isEmpty ? "" : "-from \(policy.bucket) "
+    let asCommandTarget = commandTarget(volume.name, in: volume.namespace)
+    let restore =
+      policy.bucket.isEmpty
+      ? "`serai volume restore \(asCommandTarget)`" : "`serai volume restore -from \(policy.bucket) \(asCommandTarget)`"
     throw CommandFailure(
       "host volume \"\(volume.name)\" does not exist, but has a backup of \(newest.time). Restore it with "
-        + "`serai volume restore \(from)\(commandTarget(volume.name, in: volume.namespace))`, "
-        + "or start empty with `serai volume create <this file>`. Then apply again")
+        + "\(restore), or start empty with `serai volume create <this file>`. Then apply again")
   }
 }
 

@@ -109,8 +109,9 @@ let volumeRestore: Command = .init(
 
   invocation.terminal.print("Volume \"\(volume.name)\" is restored, and its jobs can start")
   if volume.backups.contains(where: { $0.id == transfer.id }) {
-    let target = invocation.commandTarget(volume.id.description, in: volume.namespace)
-    invocation.terminal.print("The replaced data is kept: `serai volume restore -at \(transfer.id.short) \(target)`")
+    let asCommandTarget = invocation.commandTarget(volume.id.description, in: volume.namespace)
+    invocation.terminal.print(
+      "The replaced data is kept: `serai volume restore -at \(transfer.id.short) \(asCommandTarget)`")
   }
   return 0
 }
