@@ -137,8 +137,16 @@ extension DynamicHostVolume {
   /// An enforced volume has a file system of its own, which takes this much however little it may hold.
   private static let smallestEnforcedMB: Int = 16
 
-  /// What it counts for: its capacity, or the most that it asks for while that is not known.
+  /// What it counts for: its capacity, or the most that it asks for while that is not known. Each backup on a node counts
+  /// as much again, since every file may have changed.
   public var quotaMB: Int {
+    let onNodes = backups.filter(\.bucket.isEmpty)
+    let replaced = onNodes.count(where: \.isReplacedData)
+    let booked = backup.map { $0.bucket.isEmpty ? $0.keep : 0 } ?? 0
+    return capacityMB &* (1 + replaced + max(booked, onNodes.count - replaced))
+  }
+
+  private var capacityMB: Int {
     let bytes: Int64 = capacityBytes > 0 ? capacityBytes : max(requestedCapacityMinBytes, requestedCapacityMaxBytes)
     guard bytes > 0 else { return 0 }
 

@@ -92,6 +92,42 @@ import Testing
     }
   }
 
+  @Test func aMoveToTheBackupsNodeWaitsForABackupOnAThird() async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await MovingCluster(scratch)
+      try await cluster.server.succeeds("volume", "backup", "data")
+
+      let third = try Agent(scratch, .client(server: cluster.server.rpcPort), label: "three", ownCgroup: true)
+      try await third.start()
+      try await until("three nodes are ready") {
+        try await cluster.server.get("/v1/nodes").arrayValue?.count { $0["Status"] == "ready" } == 3
+      }
+
+      // Without a backup block, nothing makes a backup after the move.
+      try await cluster.server.succeeds("volume", "move", "-node", cluster.nodes[1], "data")
+      let holder = try #require(try await backups(cluster.server).last?["NodeID"]?.stringValue)
+      #expect(!cluster.nodes.contains(holder))
+    }
+  }
+
+  @Test func aBackupLeavesItsNodeSpareSpaceAndKeepsTheEarlierOne() async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await MovingCluster(scratch, canLosePower: true)
+      let user = Operator(agent: cluster.server)
+      try await user.expect("serai volume backup data")
+
+      // Both copies would fit, but not beside a tenth of the disk.
+      let disk = cluster.disks[1].folder
+      let free = try FileDescriptor.open(disk, .directory).fileSystem().availableBytes
+      try await scratch.shell("fallocate -l \(free - (120 << 20)) \(disk)/filler")
+      try await scratch.shell("head -c 8M /dev/urandom >\(cluster.path(on: 0))/table")
+      try await user.expect("serai volume backup data", code: 1, says: "too little free space")
+      #expect(try await backups(cluster.server).count == 1)
+
+      try await user.expect("rm \(disk)/filler; sync -f \(disk); serai volume backup data")
+    }
+  }
+
   @Test func aNewClusterRestoresFromS3AndDoesNotStartEmpty() async throws {
     try await Scratch.with { scratch in
       let port = try FreePorts.next()

@@ -18,15 +18,18 @@ extension DynamicHostVolume {
       sentences.append("Node \"\(copy.nodeName)\" may have the data, but does not answer: bring it back")
     }
 
+    let backup = backups.last { !$0.isReplacedData }
+    if let backup {
+      sentences.append("To go back to the backup of \(backup.time), run `serai volume restore \(asCommandTarget)`")
+    }
+
+    // An earlier restore may have left such a copy behind, long ago.
+    let doubt = backup == nil ? "" : ", which may be older than the backup"
     for copy in copies where copy.isWhole {
       let age = copy.condition == .withdrawn ? "the copy from before a move" : "a copy"
       sentences.append(
-        "Node \"\(copy.nodeName)\" has \(age) in \(copy.path). "
+        "Node \"\(copy.nodeName)\" has \(age) in \(copy.path)\(doubt). "
           + "To use it, run `serai volume recover -node \(copy.nodeID) \(asCommandTarget)`")
-    }
-
-    if let backup = backups.last(where: { !$0.isReplacedData }) {
-      sentences.append("To go back to the backup of \(backup.time), run `serai volume restore \(asCommandTarget)`")
     }
 
     if isMovable, own.condition == .unusable || own.condition == .absent {

@@ -30,14 +30,18 @@ extension DryRun {
     }
 
     holdCapacityOfMoves()
-    let nodes: [Identifier]
+    var nodes: [Identifier]
     do throws(HostVolumePlacement.Failure) {
       nodes = try HostVolumePlacement.nodes(for: volumes, asked: request.node, state: reader, region: region)
     } catch {
       throw .volume(error.message)
     }
 
-    // A volume joins its backups only if no other node fits. It is then backed up elsewhere at once.
+    // A node that has come back with an old copy would refuse. If there is no other, its refusal names the directory.
+    let withOldCopy = Set(volumes.flatMap(reader.nodes(offering:)))
+    if !withOldCopy.isSuperset(of: nodes) { nodes.removeAll(where: withOldCopy.contains) }
+
+    // A volume goes to the node of its backups only if no other fits, since it has to be backed up elsewhere first.
     let holders = volumes.compactMap(\.newestBackup?.nodeID).filter { !request.avoidedNodes.contains($0) }
     let avoided = holders.filter { !$0.isNone } + request.avoidedNodes
 

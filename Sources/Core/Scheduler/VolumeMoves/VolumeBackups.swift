@@ -27,7 +27,7 @@ extension StateReader {
   }
 
   /// The node that makes a volume's next backup; nil if none can.
-  package func backupNode(for volume: DynamicHostVolume) -> Identifier? {
+  package func backupNode(for volume: DynamicHostVolume, except excluded: Identifier = .none) -> Identifier? {
     guard servesBackups(volume.nodeID) else { return nil }
     guard volume.backup?.bucket.isEmpty ?? true else { return volume.nodeID }
 
@@ -39,6 +39,8 @@ extension StateReader {
 
     // Another pool may belong to other tenants.
     for (id, record) in nodes where id != volume.nodeID && record.value.nodePool == pool && servesBackups(id) {
+      if id == excluded { continue }
+
       let freeMB = freeVolumeSpaceMB(on: record.value) ?? 0
       let isHolder = id == last?.nodeID
       let isWorking = isHolder && volume.transferProblem.isEmpty
@@ -46,6 +48,18 @@ extension StateReader {
       if best?.rank.lexicographicallyPrecedes(rank) ?? true { best = (id, rank) }
     }
     return best?.id
+  }
+
+  /// Whether a move would put a volume beside its newest backup, although a third node could take a backup first.
+  ///
+  /// Without a third node the move goes ahead, or neither of two nodes could be drained. The source then gets the next backup.
+  package func needsBackup(_ volume: DynamicHostVolume, beforeMovingTo target: Identifier) -> Bool {
+    guard volume.newestBackup?.nodeID == target, let node = backupNode(for: volume, except: target) else {
+      return false
+    }
+
+    // The volume's own node makes the backups that go to a bucket.
+    return node == volume.nodeID || isOpenToBackups(node)
   }
 
   private func isOpenToBackups(_ id: Identifier) -> Bool {

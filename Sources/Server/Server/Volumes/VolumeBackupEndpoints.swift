@@ -38,9 +38,12 @@ public struct VolumeBackupEndpoints: Subsystem {
   static let storeTimeout: Duration = .seconds(90)
 
   /// Records a backup, which the leader then carries out, unless one is being made.
-  public func backUp(_ id: Identifier, namespace: String) async throws(ServerError) -> DynamicHostVolume {
+  /// - Parameter excluded: a node that is not to get it.
+  public func backUp(_ id: Identifier, namespace: String, except excluded: Identifier = .none)
+    async throws(ServerError) -> DynamicHostVolume
+  {
     let transferID = Identifier.random()
-    let applied = try await core.propose { [now] state throws(ServerError) in
+    let applied = try await core.propose { [now, region = configuration.region] state throws(ServerError) in
       var volume = try HostVolumeEndpoints.hostVolume(id, namespace, in: state)
       try HostVolumeEndpoints.requireSettled(volume)
       guard volume.transfer == nil else { return .noOperation }
@@ -48,7 +51,14 @@ public struct VolumeBackupEndpoints: Subsystem {
       guard state.shown(volume).state == DynamicHostVolume.ready else {
         throw ServerError(.conflict, "volume \"\(volume.name)\" is not ready")
       }
-      guard let target = state.backupNode(for: volume) else { throw Self.noNode }
+      guard let target = state.backupNode(for: volume, except: excluded) else { throw Self.noNode }
+
+      // A `backup` block has booked its copies. Without one, each backup adds a copy that stays.
+      if volume.backup == nil, volume.quotaMB > 0 {
+        var grown = volume
+        grown.backups.append(VolumeBackup())
+        try state.requireQuota(for: grown, region: region)
+      }
 
       volume.transfer = VolumeTransfer(transferID, of: volume, on: target, at: now, state)
       volume.transfer?.bucket = volume.backup?.bucket ?? ""

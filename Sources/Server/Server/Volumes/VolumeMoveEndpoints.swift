@@ -12,6 +12,7 @@ public struct VolumeMoveEndpoints: Subsystem {
   public let base: ServerBase
   let clients: ConnectedClients
   let dryRuns: DryRuns
+  let backups: VolumeBackupEndpoints
 
   /// Records a move, which the leader then carries out.
   /// - Parameter node: nil to have one chosen.
@@ -33,13 +34,13 @@ public struct VolumeMoveEndpoints: Subsystem {
       request.usedBytes[volume.id] = try await usedBytes(of: volume)
     }
 
-    let move = try await dryRuns.run { [request, region = configuration.region] dryRun, _ throws(ServerError) in
-      do throws(VolumeMoveRequest.Refusal) {
-        return try dryRun.begin(request, region: region)
-      } catch {
-        throw ServerError(.conflict, error.sentence(dryRun.cluster.state.reader))
-      }
-    }
+    let first = try await plan(request)
+    let exposed =
+      request.cause == .force ? [] : first.volumes.filter { reader.needsBackup($0, beforeMovingTo: first.target) }
+    for volume in exposed { try await backUp(volume, awayFrom: first.target) }
+
+    // A backup changes the volume's record.
+    let move = exposed.isEmpty ? first : try await plan(request)
 
     for (position, volume) in move.volumes.enumerated() {
       do throws(ServerError) {
@@ -58,6 +59,33 @@ public struct VolumeMoveEndpoints: Subsystem {
       }
     }
     return move
+  }
+
+  private func plan(_ request: VolumeMoveRequest) async throws(ServerError) -> VolumeMove {
+    try await dryRuns.run { [region = configuration.region] dryRun, _ throws(ServerError) in
+      do throws(VolumeMoveRequest.Refusal) {
+        return try dryRun.begin(request, region: region)
+      } catch {
+        throw ServerError(.conflict, error.sentence(dryRun.cluster.state.reader))
+      }
+    }
+  }
+
+  /// One lost machine must not take a volume and its backups. A long backup goes on after the refusal, and a drain asks again.
+  private func backUp(_ volume: DynamicHostVolume, awayFrom target: Identifier) async throws(ServerError) {
+    let begun = try await backups.backUp(volume.id, namespace: volume.namespace, except: target)
+    let state = await reader(watching: [.table(.hostVolumes)], deadline: now + Self.backupTime) { state in
+      state.hostVolumes[volume.id]?.value.transfer != begun.transfer
+    }
+
+    let current = try HostVolumeEndpoints.hostVolume(volume.id, volume.namespace, in: state)
+    guard current.newestBackup?.nodeID == target else { return }
+
+    let hasFailed = current.transfer == nil && !current.transferProblem.isEmpty
+    throw ServerError(
+      .conflict,
+      "volume \"\(volume.name)\" cannot move to the node of its backups before another node has one: "
+        + (hasFailed ? current.transferProblem : "try again when that backup is complete"))
   }
 
   /// Another request may have taken the name or the space since the dry run.
@@ -109,6 +137,7 @@ public struct VolumeMoveEndpoints: Subsystem {
   }
 
   private static let measuringTime: Nanoseconds = .seconds(30)
+  private static let backupTime: Nanoseconds = .seconds(20)
   private static let irreversible: ServerError = .init(.conflict, "the volume has no move that can still be cancelled")
   static let overtaken: ServerError = .init(.conflict, "the volume was changed by another request meanwhile: try again")
 

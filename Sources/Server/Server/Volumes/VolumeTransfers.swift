@@ -12,6 +12,8 @@ extension VolumeBackupEndpoints {
   private static let restoreAttempts: Int = 9
   /// Each may freeze tasks, and the schedule tries again anyway.
   private static let backupAttempts: Int = 3
+  /// They outlast a quick restart of an agent, since after a failure another node may get a whole new copy.
+  private static let pauseInBackup: Duration = .seconds(3)
   private static let pauseAfterFailure: Nanoseconds = .seconds(30)
   private static let stepTimeout: Duration = .seconds(30)
 
@@ -55,7 +57,7 @@ extension VolumeBackupEndpoints {
 
   private func carryOut(_ transfer: VolumeTransfer, of id: Identifier) async {
     let isRestore = transfer.restoring != nil
-    var backoff = Backoff(limit: .seconds(4), jitter: false)
+    var backoff = Backoff(first: isRestore ? .milliseconds(250) : Self.pauseInBackup, limit: .seconds(4), jitter: false)
 
     while !Task.isCancelled, let volume = reader.hostVolumes[id]?.value, volume.transfer == transfer {
       do {

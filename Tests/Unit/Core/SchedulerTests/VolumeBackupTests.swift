@@ -1,4 +1,5 @@
 import Codec
+import Explain
 import Model
 import State
 import Testing
@@ -75,6 +76,51 @@ import Testing
     let node = try site.dryRun.node(restoring: volume.backups[0], of: volume, asked: nil, region: "global")
     #expect(node == site.nodes[holder])
     #expect(try site.begin(volume.id).target == site.nodes[3 - holder])
+  }
+
+  @Test mutating func aThirdNodeGetsABackupBeforeTheVolumeJoinsItsBackups() throws {
+    addBackup(on: 1, minute: 0)
+    #expect(site.reader.needsBackup(volume, beforeMovingTo: site.nodes[1]))
+    #expect(site.reader.backupNode(for: volume, except: site.nodes[1]) == site.nodes[2])
+    #expect(!site.reader.needsBackup(volume, beforeMovingTo: site.nodes[2]))
+
+    try site.change(node: site.nodes[2]) { $0.nodePool = "other" }
+    #expect(!site.reader.needsBackup(volume, beforeMovingTo: site.nodes[1]))
+  }
+
+  @Test mutating func aMovePassesOverANodeWithAnOldCopy() throws {
+    try site.run("db", with: ["data"])
+    addBackup(on: 1, minute: 0)
+    try site.cluster.apply(.hostVolumeChange(HostVolumeChange(volume, entering: nil)))
+    try site.list(volume, on: site.nodes[2])
+
+    let node = try site.dryRun.node(restoring: volume.backups[0], of: volume, asked: site.nodes[2], region: "global")
+    #expect(node == site.nodes[2])
+    #expect(try site.begin(volume.id).target == site.nodes[1])
+  }
+
+  @Test mutating func theAdviceForALostVolumeNamesTheBackupBeforeAnOldCopy() throws {
+    addBackup(on: 1, minute: 0)
+    try site.change(node: site.nodes[0]) { $0.hostVolumes = [:] }
+
+    let advice = volume.advice(about: [DataCopy(volume.id, .unknown), DataCopy(volume.id, .complete)], site.reader)
+    try #require(advice.count == 3)
+    #expect(advice[1].contains("volume restore") && advice[2].contains("may be older than the backup"))
+  }
+
+  @Test mutating func backupsOnNodesCountForTheQuota() {
+    volume.capacityBytes = 10 << 20
+    addBackup(on: 1, minute: 0)
+    #expect(volume.quotaMB == 30)
+
+    addBackup(on: 0, minute: 1, isReplacedData: true)
+    #expect(volume.quotaMB == 40)
+
+    volume.backup?.to = "s3://bucket"
+    #expect(volume.quotaMB == 30)
+
+    volume.backups = []
+    #expect(volume.quotaMB == 10)
   }
 
   @Test mutating func aRestoreStopsTheJobAndHoldsIt() throws {

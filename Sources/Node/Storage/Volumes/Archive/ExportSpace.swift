@@ -7,7 +7,13 @@ struct ExportSpace: Sendable {
   struct Place: Sendable {
     let path: String
     /// Free to the file system, but set aside for disks with project quotas.
-    fileprivate let promisedBytes: UInt64
+    private let promisedBytes: UInt64
+
+    /// - Parameter base: a directory of the same file system that exists already.
+    init(_ path: String, beside base: String) {
+      self.path = path
+      promisedBytes = DiskSpace.promisedBytes(at: base)
+    }
 
     /// Throws unless so many bytes can be added. A copy leaves twice the margin at which the node begins to stop allocations.
     func requireSpace(for bytes: Int64 = 0) throws {
@@ -37,8 +43,7 @@ struct ExportSpace: Sendable {
 
     for (base, copies) in directories where Files.exists(base) && !copies.pathSegments.starts(with: volume.pathSegments)
     {
-      let place = Place(
-        path: "\(copies)/\(UInt64.random(in: 0...UInt64.max))", promisedBytes: DiskSpace.promisedBytes(at: base))
+      let place = Place("\(copies)/\(UInt64.random(in: 0...UInt64.max))", beside: base)
       do {
         try Files.makeDirectories(copies, permissions: 0o700)
         try Files.makeDirectories(place.path, permissions: 0o700)

@@ -50,7 +50,8 @@ struct BackupShelf: Sendable {
 
     try removeLeftovers(of: manifest.backup.volumeID)
     try Files.makeDirectories(path, permissions: 0o700)
-    let space = SpaceGuard(path: path)
+    // A restore frees the original of the replaced data right afterwards.
+    let space = SpaceGuard(path: path, isForBackup: !manifest.backup.isReplacedData)
     try TreeDuplicate.write(
       source, into: FileTree(volume: try .open(path, .directory)), sharingWith: try earlier.map(tree(of:)),
       check: space.admit)

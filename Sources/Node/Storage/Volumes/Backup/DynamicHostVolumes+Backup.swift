@@ -132,7 +132,7 @@ extension DynamicHostVolumes {
       var receipt: TreeReceiver.Receipt?
       for isFinal in [false, true] {
         let request = HostVolumeDataRequest(volume.id, for: transfer.id, isFinal: isFinal, context.servers)
-        receipt = try await VolumeCopy(request: request, path: path, isSized: false)
+        receipt = try await VolumeCopy(request: request, path: path, space: SpaceGuard(path: path, isForBackup: true))
           .run(after: receipt, servers: context.servers, log: log)
       }
       try shelf.add(FileTree(volume: try .open(path, .directory)), as: manifest)
@@ -209,16 +209,16 @@ extension DynamicHostVolumes {
   ) async throws {
     let tree = FileTree(volume: try .open(path, .directory))
     let isSized = volume.geometry != nil
+    let space = isSized ? nil : SpaceGuard(path: path)
 
     if !backup.bucket.isEmpty {
       let archive = try BackupBucket(backup.bucket, for: volume, client: aws).archive(of: backup)
       try await TarImport(into: tree).run(from: archive)
     } else if backup.nodeID == transfer.target {
-      let space = isSized ? nil : SpaceGuard(path: path)
       try TreeDuplicate.write(try shelf.tree(of: backup), into: tree) { try space?.admit($0) }
     } else {
       let request = HostVolumeDataRequest(volume.id, for: transfer.id, isFinal: true, context.servers)
-      _ = try await VolumeCopy(request: request, path: path, isSized: isSized)
+      _ = try await VolumeCopy(request: request, path: path, space: space)
         .run(after: nil, servers: context.servers, log: log)
     }
 

@@ -106,7 +106,7 @@ extension DynamicHostVolumes {
       await copies.removeValue(forKey: wanted.id)?.stop()
       let path: String = try await prepareCopy(of: wanted)
       let receipt: TreeReceiver.Receipt? = receipts.removeValue(forKey: wanted.id)
-      let copy = VolumeCopy(request: request, path: path, isSized: wanted.geometry != nil)
+      let copy = VolumeCopy(request: request, path: path, space: wanted.geometry == nil ? SpaceGuard(path: path) : nil)
       copies[wanted.id] = BackgroundTransfer(request) { [log] in
         try await copy.run(after: receipt, servers: servers, log: log)
       }

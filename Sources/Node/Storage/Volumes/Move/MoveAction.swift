@@ -32,7 +32,8 @@ enum MoveAction: Equatable {
       if stored == nil || copy == .partial {
         self = .copy(isFinal: move.phase == .switching)
       } else {
-        self = own == .whole ? .nothing : .refuse("it has another copy of the volume, at \(stored?.hostPath ?? "")")
+        let reason = "it has another copy of the volume, at \(stored?.hostPath ?? ""): remove that if it is old"
+        self = own == .whole ? .nothing : .refuse(reason)
       }
 
     case (.finishing, true):

@@ -15,8 +15,8 @@ struct VolumeCopy: Sendable {
 
   let request: HostVolumeDataRequest
   let path: String
-  /// The copy lies on a disk of an enforced size, and so cannot fill the node's.
-  let isSized: Bool
+  /// Nil if the copy lies on a disk of an enforced size, and so cannot fill the node's.
+  let space: SpaceGuard?
 
   /// While the tasks run, the copy is repeated as long as that leaves clearly less for their downtime.
   static func isWorthRepeating(after copiedBytes: [Int64]) -> Bool {
@@ -44,7 +44,8 @@ struct VolumeCopy: Sendable {
         method: HostVolumeDataRequest.method, body: Binary.encode(request))
       defer { stream.cancel() }
 
-      let channel: any ByteChannel = isSized ? stream : GuardedChannel(stream: stream, space: SpaceGuard(path: path))
+      var channel: any ByteChannel = stream
+      if let space { channel = GuardedChannel(stream: stream, space: space) }
       let totals: TreeReceiver.Totals = try await TreeReceiver.receive(tree, over: channel, after: receipt)
       receipt = totals.receipt
       copiedBytes.append(totals.copiedBytes)
@@ -79,9 +80,14 @@ final class SpaceGuard: Sendable {
   private static let bytesBetweenChecks: Int = 2 << 20
 
   private let path: String
+  private let isForBackup: Bool
   private let uncheckedBytes: Mutex<Int> = .init(0)
 
-  init(path: String) { self.path = path }
+  /// - Parameter isForBackup: nobody has booked space for the copy, so it leaves the node's tasks as much as an export does.
+  init(path: String, isForBackup: Bool = false) {
+    self.path = path
+    self.isForBackup = isForBackup
+  }
 
   func admit(_ count: Int) throws {
     // Even the smallest piece can take a block.
@@ -91,6 +97,7 @@ final class SpaceGuard: Sendable {
       bytes = 0
       return true
     }
+    if isDue, isForBackup { try ExportSpace.Place(path, beside: path).requireSpace() }
     guard isDue, DiskSpace.unclaimed(at: path)?.bytes == 0 else { return }
     throw ClientError(.invalid, "it has no disk space left for the copy")
   }
