@@ -408,7 +408,7 @@ let testTargets: [Target] = [
 
   tests("Base/AsyncTests", ["Async", "Linux", "Locks"]),
   tests("Base/NetTests", ["Linux", "Net"]),
-  tests("Base/LocalPeersTests", ["Linux", "LocalPeers", "Net"]),
+  tests("Base/LocalPeersTests", ["Linux", "LocalPeers", "Net", "TestKit"]),
   tests("Base/LogTests", ["Log", "TestKit"]),
   tests("Base/TelemetryTests", ["Telemetry"]),
   tests("Base/BaseEncodingTests", ["BaseEncoding"]),

@@ -78,6 +78,7 @@ public struct LocalProcess: Sendable {
     if isConfined { return true }
 
     // A shell runs one command after another. A process never gains an ancestor, so the walk above the shell need not be repeated.
+    // The shell itself is looked at, because it may have executed another program.
     let parent = (try? Proc.startTime(pid: parentPID)).map { Ancestor(pid: parentPID, startTime: $0) }
     let isParentClear = parent != nil && parent == Self.lastClearParent.withLock { $0 }
     let found = descends(upTo: isParentClear ? parentPID : 0) { _, arguments in
@@ -132,15 +133,16 @@ public struct LocalProcess: Sendable {
   }
 
   /// Whether this process or an ancestor matches. True if one of them ends meanwhile.
-  /// - Parameter end: the first ancestor that is not looked at.
+  /// - Parameter end: the last ancestor that is looked at.
   private func descends(upTo end: Int32 = 0, from matches: (_ pid: Int32, _ arguments: [Substring]) -> Bool) -> Bool {
     var current = pid
     for _ in 0..<Self.maximumAncestors {
       guard let arguments = try? Files.readText("/proc/\(current)/cmdline") else { return true }
       if matches(current, arguments.fields(separatedBy: "\0")) { return true }
+      if current == end { return false }
 
       guard let parent = current == pid ? parentPID : Self.parent(of: current) else { return true }
-      if parent == 0 || parent == end { return false }
+      if parent == 0 { return false }
       current = parent
     }
     return true

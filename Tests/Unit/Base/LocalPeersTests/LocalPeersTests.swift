@@ -1,6 +1,7 @@
 import Glibc
 import Linux
 import Net
+import TestKit
 import Testing
 
 @testable import LocalPeers
@@ -34,6 +35,31 @@ import Testing
   @Test func theGroupIsFoundByItsWholeName() {
     #expect(Operators.groupID(in: "root:x:0:\nserai-web:x:5:\nserai::990:ann,bob\n") == 990)
     #expect(Operators.groupID(in: "root:x:0:serai\nserai-web:x:5:\n") == nil)
+  }
+
+  @Test func aParentThatBecomesASupervisorIsNotRememberedAsClear() async throws {
+    let folder = try TemporaryFolder()
+    let (childPath, signalPath) = (folder.file("child"), folder.file("go"))
+    let script = """
+      sleep 600 & printf %s $! >\(childPath)
+      until [ -e \(signalPath) ]; do sleep 0.05; done
+      exec -a serai-supervisor sleep 600
+      """
+    var request = SpawnRequest(path: "/bin/bash", arguments: ["bash", "-c", script], environment: ["PATH=/bin"])
+    request.newSession = true
+    let parent = try request.start()
+    defer {
+      kill(-parent, SIGKILL)
+      waitpid(parent, nil, 0)
+    }
+
+    let child = try await eventually { (try? Files.readText(childPath)).flatMap { Int32($0) } }
+    let process = try #require(LocalProcess(pid: child))
+    #expect(!process.belongsToTask)
+    try folder.write("go", "")
+    try await until { try Files.readText("/proc/\(parent)/cmdline").hasPrefix("serai-supervisor") }
+    #expect(process.belongsToTask)
+    withExtendedLifetime(folder) {}
   }
 
   @Test func onlyAnOpenConnectionHasAnOwner() throws {
