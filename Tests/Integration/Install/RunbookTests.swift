@@ -5,7 +5,7 @@ import Testing
 
 @Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(40))) struct RunbookTests {
   /// `Tests/Support/Runbooks/run.sh` plays the machines, and fails if a block is left that it has not run.
-  @Test func everyRunbookWorksAsItIsWritten() async throws {
+  @Test(arguments: ["tokens", "certificates"]) func everyRunbookWorksAsItIsWritten(with kind: String) async throws {
     let manual = try Manual(pages: ["docs/operate/runbooks.md"])
     try await Scratch.with { scratch in
       try Files.makeDirectories(scratch.folder + "/blocks")
@@ -22,7 +22,7 @@ import Testing
         "/bin/sh",
         [
           "-c", script, scratch.folder, Programs.packageFolder + "/Tests/Support/Runbooks/run.sh",
-          Files.parent(of: try Programs.path("serai")), scratch.name,
+          Files.parent(of: try Programs.path("serai")), scratch.name, kind,
         ])
       // The namespaces end with `unshare`, which is in the shell's process group.
       scratch.atEnd { kill(-pid, SIGKILL) }
