@@ -94,6 +94,7 @@ final class Agent: Sendable {
     if configuration.server.enabled {
       let gate = try settings.gate(
         for: endpoint, serverPath: paths.directory.serverPath, logPath: paths.directory.logPath)
+      let nameWatch = try settings.serverNameWatch(for: endpoint, serverPath: paths.directory.serverPath)
       rpcPort = try endpoint.listen(address: settings.rpcHost, port: rpcPort)
       settings.listenLocally(endpoint, port: rpcPort, logger: logger)
       var serverConfiguration = try settings.server(
@@ -101,6 +102,7 @@ final class Agent: Sendable {
       let identity = try ServerIdentity.loadOrMake(in: paths.directory.serverPath)
       serverConfiguration.id = identity
       serverConfiguration.gate = gate
+      serverConfiguration.serverNameWatch = nameWatch
       serverConfiguration.driverFindings = { DriverAdmission.findings(in: $0) }
       serverConfiguration.namespaceProblems = { NamespaceAdmission.problems(of: $0, in: $1) }
       serverConfiguration.acl = configuration.acl.configuration(serverPath: paths.directory.serverPath)

@@ -40,7 +40,7 @@ extension TLSFiles {
       let name: String = RPCSecurity.serverName(in: configuration.region)
       if section.enableRPC, signer == nil {
         flaw = CertificateProblem(chain: chain, authorities: authorities, now: 0)
-      } else if section.enableRPC, section.verifyServerHostname, configuration.server.enabled,
+      } else if section.enableRPC, section.verifyServerHostname == true, configuration.server.enabled,
         !chain[0].dnsNames.contains(name)
       {
         flaw = CertificateProblem(.wrongName, "is for \(chain[0].dnsNames.joined(separator: ", ")), not for \(name)")

@@ -38,7 +38,7 @@ struct TLSFiles {
         credentials: try TLSCredentials(
           authority: authority, certificate: certificate, key: key, object: section.certFile))
       security.protocols = protocols
-      security.serverName = section.verifyServerHostname ? RPCSecurity.serverName(in: region) : nil
+      security.serverName = section.verifyServerHostname == true ? RPCSecurity.serverName(in: region) : nil
       security.acceptsPlain = section.rpcUpgradeMode
       return security
     } catch {

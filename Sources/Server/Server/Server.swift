@@ -180,6 +180,7 @@ public final class Server: Subsystem {
       if let gate = configuration.gate {
         work.append(Task { await CAKeeper(base: base, keyring: keyring, regions: regions, gate: gate).run() })
       }
+      if let watch = configuration.serverNameWatch { work.append(Task { await watch.run(on: self) }) }
     }
   }
 

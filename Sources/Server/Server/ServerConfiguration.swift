@@ -25,6 +25,8 @@ public struct ServerConfiguration: Sendable {
   public var bootstrapExpect = 1
   /// The name that a server's certificate must have; nil when certificates need not say who is a server.
   public var serverCertificateName: String?
+  /// Nil where that name is required already, or never will be.
+  public var serverNameWatch: ServerNameWatch?
   /// Who may connect, where the servers manage their own CA; nil leaves that to the `tls` block.
   public var gate: ServerGate?
   /// Tells how much memory the server uses and may use.

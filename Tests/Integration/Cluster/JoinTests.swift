@@ -224,6 +224,46 @@ import Testing
     }
   }
 
+  /// The `tls` blocks lack `verify_server_hostname`.
+  @Test func aClientsCertificateIsNoServersOnceNoServerNeedsThat() async throws {
+    try await withMachines(3) { scratch, machines in
+      let (first, second, impostor) = (machines[0], machines[1], machines[2])
+      try await first.succeeds("tls", "ca", "create")
+      for kind in ["server", "client"] { try await first.succeeds("tls", "cert", "create", "-\(kind)") }
+      func start(_ machine: JoiningMachine, withCertificateOf kind: String, expect: Int = 2) async throws {
+        try machine.configure(
+          """
+          \(server(expect: expect, joining: first))
+          tls {
+            rpc       = true
+            ca_file   = "\(scratch.folder)/nomad-agent-ca.pem"
+            cert_file = "\(scratch.folder)/global-\(kind)-nomad.pem"
+            key_file  = "\(scratch.folder)/global-\(kind)-nomad-key.pem"
+          }
+          """)
+        try await machine.start()
+      }
+      let checksNames = "no other certificate can act as one"
+
+      try await start(first, withCertificateOf: "server")
+      try await start(second, withCertificateOf: "client")
+      try await first.waitForVoters(2)
+      try await first.start()
+      try await first.waitForVoters(2)
+      #expect(!first.log.contains(checksNames))
+
+      try await start(second, withCertificateOf: "server")
+      for machine in [first, second] { try await machine.waitForLog(checksNames) }
+
+      // The check outlasts a restart, although the pool now has a server without the name.
+      try await start(impostor, withCertificateOf: "client", expect: 0)
+      try await first.start()
+      try await until("the leader refuses it") { (first.log + second.log).contains("claims to be a server") }
+      try await first.waitForVoters(2)
+      #expect(try await !first.succeeds("operator", "raft", "list-peers").contains(impostor.name))
+    }
+  }
+
   @Test func mistakesChangeNothing() async throws {
     try await withMachines(2) { _, machines in
       let (first, other) = (machines[0], machines[1])

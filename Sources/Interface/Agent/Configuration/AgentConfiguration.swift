@@ -439,8 +439,8 @@ struct TLSSection: Record {
   var caFile = ""
   var certFile = ""
   var keyFile = ""
-  /// Servers must have a certificate for `server.<region>.nomad`.
-  var verifyServerHostname = false
+  /// Servers must have a certificate for `server.<region>.nomad`. Nil leaves that to the `ServerNameWatch`.
+  var verifyServerHostname: Bool?
   /// HTTP clients must have a certificate of the CA.
   var verifyHTTPSClient = false
   /// The RPC port takes both, while a cluster is moved to TLS.

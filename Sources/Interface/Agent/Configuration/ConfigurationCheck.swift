@@ -133,7 +133,7 @@ enum ConfigurationCheck {
     let tls = configuration.tls
     return [
       ("verify_https_client", tls.verifyHTTPSClient && !tls.enableHTTP, "http"),
-      ("verify_server_hostname", tls.verifyServerHostname && !tls.enableRPC, "rpc"),
+      ("verify_server_hostname", tls.verifyServerHostname == true && !tls.enableRPC, "rpc"),
       ("rpc_upgrade_mode", tls.rpcUpgradeMode && !tls.enableRPC, "rpc"),
     ].filter(\.1).map {
       "tls.\($0.0) has no effect without tls.\($0.2) = true: connections are not encrypted or verified"

@@ -34,8 +34,9 @@ extension Settings {
     if joinsOpenly, configuration.acl.enabled != false {
       add("until the ACLs are bootstrapped, anyone who reaches the HTTP API can bootstrap them", fix: closing)
     }
-    if tls.enableRPC, !tls.verifyServerHostname, !Self.isLoopback(rpcHost) {
-      add("any certificate of this cluster can act as a server", fix: "set tls { verify_server_hostname = true }")
+    if tls.enableRPC, tls.verifyServerHostname != true, !Self.isLoopback(rpcHost) {
+      let end = tls.verifyServerHostname == nil ? " until every server has one for server.<region>.nomad" : ""
+      add("any certificate of this cluster can act as a server\(end)", fix: "set tls { verify_server_hostname = true }")
     }
     return found
   }

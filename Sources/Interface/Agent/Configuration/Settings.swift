@@ -154,7 +154,7 @@ struct Settings {
     result.autopilotConfiguration = autopilot
     result.introduction = section.introduction
     result.mesh = section.mesh
-    if configuration.tls.enableRPC, configuration.tls.verifyServerHostname {
+    if configuration.tls.enableRPC, configuration.tls.verifyServerHostname == true {
       result.serverCertificateName = "server.\(configuration.region).nomad"
     }
     result.duties.minHeartbeatTTL = section.minHeartbeatTTL

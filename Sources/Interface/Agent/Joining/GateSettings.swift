@@ -8,9 +8,11 @@ internal import Log
 internal import Membership
 internal import Model
 internal import Net
+internal import Server
+internal import TLS
 internal import Transport
 
-/// How an agent without `tls { rpc = true }` protects RPC.
+/// How an agent protects RPC where the `tls` block does not.
 extension Settings {
   /// For `RPCConfiguration.trustsLocalPeer`.
   var trustsLocalPeer: (@Sendable (Int32) -> Bool)? {
@@ -29,6 +31,23 @@ extension Settings {
       try ServerGate(
         TrustFiles(folder: serverPath), endpoint: endpoint, isOpen: joinsOpenly, isBlank: !Files.exists(logPath),
         hadPeers: pool.hasPeers, gossipKeys: { try pool.keys() })
+    }
+  }
+
+  /// Stands in for a `verify_server_hostname` that is not written. Nil if that is done, or cannot be.
+  func serverNameWatch(for endpoint: RPCEndpoint, serverPath: String) throws -> ServerNameWatch? {
+    guard configuration.tls.enableRPC, configuration.tls.verifyServerHostname == nil else { return nil }
+    let marker = serverPath + "/verify-server-hostname"
+    if Files.exists(marker) {
+      endpoint.requireServerNames()
+      return nil
+    }
+
+    let names = try TLSFiles(configuration)?.contents.chain[0].dnsNames ?? []
+    guard names.contains(RPCSecurity.serverName(in: configuration.region)) else { return nil }
+    return ServerNameWatch(hadPeers: PoolFiles(folder: serverPath).hasPeers) {
+      try Files.replace(marker, with: [], durable: true)
+      endpoint.requireServerNames()
     }
   }
 

@@ -102,6 +102,9 @@ public final class RPCEndpoint: Sendable {
   /// From now on a server must be local or have a certificate, whichever end dials. Open connections stay.
   public func refuseUnprovenServers(with refusal: RPCError) { core.refuseUnprovenServers(with: refusal) }
 
+  /// From now on a server's certificate must have its name, even without `RPCSecurity.serverName`. Closes the connections of others.
+  public func requireServerNames() { core.requireServerNames() }
+
   /// What peers are told about this agent.
   public var ourselves: RPCPeer { core.configuration.ourselves }
 
@@ -173,6 +176,7 @@ final class EndpointCore: Sendable {
     var security: RPCSecurity?
     /// What a server is told that comes over plain TCP; nil admits it.
     var unprovenServerRefusal: RPCError?
+    var requiresServerNames: Bool = false
   }
 
   let configuration: RPCConfiguration
@@ -211,17 +215,23 @@ final class EndpointCore: Sendable {
 
   func refuseUnprovenServers(with refusal: RPCError) { state.withLock { $0.unprovenServerRefusal = refusal } }
 
+  func requireServerNames() {
+    state.withLock { $0.requiresServerNames = true }
+    for connection in connectionList {
+      if let refusal = refusal(of: connection) { connection.close(refusal) }
+    }
+  }
+
   /// Why a peer that has finished its handshake is not who it says it is; nil when there is nothing against it.
   func refusal(of connection: RPCConnection) -> RPCError? {
     guard !connection.isLocal, let peer = connection.peer else { return nil }
 
-    guard connection.isEncrypted else {
-      // Whatever we dial is treated as a server, whichever role it claims.
-      let isDialled = connection.state.withLock { $0.core.side == .initiator }
-      return peer.role == .server || isDialled ? state.withLock { $0.unprovenServerRefusal } : nil
-    }
+    // Whatever we dial is treated as a server, whichever role it claims.
+    let isDialled = connection.state.withLock { $0.core.side == .initiator }
+    guard peer.role == .server || isDialled else { return nil }
+    guard connection.isEncrypted else { return state.withLock { $0.unprovenServerRefusal } }
 
-    guard security?.serverName != nil, peer.role == .server else { return nil }
+    guard state.withLock({ $0.security?.serverName != nil || $0.requiresServerNames }) else { return nil }
     let name = RPCSecurity.serverName(in: peer.region)
     let names = connection.certificateNames
     guard !names.contains(name) else { return nil }

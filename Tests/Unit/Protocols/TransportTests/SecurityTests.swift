@@ -142,6 +142,28 @@ import Testing
     for endpoint in [server, outsider, impostor, client, loose] { await endpoint.close() }
   }
 
+  @Test func namesCanBeRequiredLater() async throws {
+    let cluster = try Cluster()
+    let server = try endpoint("s", .server, cluster.security("server.global.nomad", verifying: nil))
+    let impostor = try endpoint("i", .server, cluster.security("client.global.nomad", verifying: nil))
+    let port = try server.listen(address: "127.0.0.1", port: 0)
+    let earlier = try await impostor.connect(to: "127.0.0.1:\(port)")
+    #expect(try await earlier.call(method: "m", body: [1, 2], timeout: .seconds(30)) == [2, 1])
+
+    server.requireServerNames()
+    await #expect(throws: RPCError.self) { try await earlier.call(method: "m", body: [1], timeout: .seconds(30)) }
+    #expect(await refusal(of: impostor, port)?.code == .permissionDenied)
+    #expect(await refusal(of: server, try impostor.listen(address: "127.0.0.1", port: 0)) != nil)
+
+    for (role, name) in [(RPCRole.server, "server.global.nomad"), (.client, "client.global.nomad")] {
+      let peer = try endpoint("p", role, cluster.security(name, verifying: nil))
+      let connection = try await peer.connect(to: "127.0.0.1:\(port)")
+      #expect(try await connection.call(method: "m", body: [1, 2], timeout: .seconds(30)) == [2, 1])
+      await peer.close()
+    }
+    for endpoint in [server, impostor] { await endpoint.close() }
+  }
+
   @Test(arguments: [0, 1]) func twoTrustedAuthoritiesMayHaveOneName(signer: Int) async throws {
     let authorities = [try Cluster().authority, try Cluster().authority]
     var subject = CertificateSubject(commonName: "server.global.nomad", days: 2, now: time(nil))
