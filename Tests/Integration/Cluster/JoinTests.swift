@@ -139,13 +139,16 @@ import Testing
       try await worker.join(token)
       try await first.waitForNodes(machines)
 
-      let pass = try #require(JoinToken(try Files.readText(worker.dataFolder + "/client/join-token")))
+      // The node is ready a moment before its client has stored the pass.
+      let pass: JoinToken = try await eventually("the pass replaces the token") {
+        JoinToken(try Files.readText(worker.dataFolder + "/client/join-token")).flatMap { $0.role == .pass ? $0 : nil }
+      }
       try await first.succeeds("operator", "api", "-X", "POST", "/v1/node/\(pass.fields.id)/purge")
       try await worker.waitForLog("it was purged")
 
       try await first.succeeds("setup", "revoke", "\(try #require(JoinToken(token)).fields.id)")
       let refused = try await worker.setup("join", token)
-      #expect(refused.code == 1 && refused.output.contains("was revoked"), "\(refused.output)")
+      #expect(refused.code == 1 && refused.errors.contains("was revoked"), "\(refused)")
 
       try await worker.join(try #require(try await first.setup("token", "-client").joinTokens.first))
       try await first.waitForNodes(machines)
