@@ -89,6 +89,7 @@ public final class JobAdmission: Subsystem {
         .invalid, "the dependencies form a cycle: \(cycle.joined(separator: " -> ")); remove one of them")
     }
     try requireOwnNames(job, in: state)
+    try requireUnofferedPrivateNames(job, in: state)
     let stored: StoredJob? = state.job(job.key)
     if request.enforceIndex { try enforce(request.jobModifyIndex, on: stored) }
     guard let current = stored?.spec.value else { return setEdition(of: &job, in: state) }

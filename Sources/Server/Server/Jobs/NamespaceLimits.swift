@@ -52,6 +52,23 @@ extension JobAdmission {
     if let name = taken.first { throw ServerError(.invalid, Namespace.refusal(ofName: name)) }
   }
 
+  /// Refuses a private service that another job offers. Callers would take turns between the two, as between two databases.
+  func requireUnofferedPrivateNames(_ job: Job, in state: StateReader) throws(ServerError) {
+    let names: Set<String> = job.privateNames
+    if names.isEmpty { return }
+
+    // A launched job has the names of its parent.
+    for other in state.jobs(inNamespace: job.key.namespace) where other.spec.value.parentKey == nil {
+      guard other.key != job.key, other.key != job.parentKey,
+        let name = names.intersection(other.offeredPrivateNames).min()
+      else { continue }
+      throw ServerError(
+        .invalid,
+        "job \"\(other.key.id)\" already offers the private service \"\(name)\" in namespace \"\(job.key.namespace)\": "
+          + "choose another name or namespace, or stop that job first")
+    }
+  }
+
   /// Names of the mesh that two namespaces had before that was refused, and what a network policy would get in the way of.
   func namespaceWarnings(_ job: Job) -> [String] {
     let state: StateReader = reader

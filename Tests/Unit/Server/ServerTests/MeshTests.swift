@@ -229,6 +229,22 @@ private let exposed =
     try await server.remove()
   }
 
+  @Test func onlyOneJobOfANamespaceOffersAPrivateName() async throws {
+    let server = try await server()
+    var first = try meshJob("port = 80; private = true")
+    var second: Job = first
+    second.id = "second"
+    for _ in 1...2 { try await server.run(first) }
+
+    let refusal = await #expect(throws: ServerError.self) { _ = try await server.run(second) }
+    #expect(refusal?.message.contains("job \"shop\" already offers the private service \"api\"") == true)
+
+    first.taskGroups[0].services[0].name = "renamed"
+    try await server.run(first)
+    try await server.run(second)
+    try await server.remove()
+  }
+
   @Test func onlyTheServicesOfANodesOwnLiveAllocationGetCertificates() async throws {
     let server = try await server()
     let other = try await FakeNode(server, "other")
