@@ -221,6 +221,30 @@ struct NetworkPolicyTests {
     }
   }
 
+  @Test func aServicesHostNameIsOpenOnlyWhileTheServiceHasIt() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      let agent = try await start(host)
+      func offer(at address: String) async throws {
+        let service = "service {\nname = \"pay\"\naddress = \"\(address)\"\nport = 8000\n}\n"
+        let file = try scratch.write("pay.hcl", shellJob("pay", script: "exec sleep 600", group: service))
+        try await agent.succeeds("job", "run", "-detach", "-namespace", "other", file)
+      }
+      try await apply(policy("deny", "pay.service.consul"), agent)
+      try await agent.submit("caller", shellJob("caller", script: "sleep 600", group: networkBlock()))
+      let caller = try await agent.allocation(of: "caller", being: "running")
+
+      try await offer(at: "api.test")
+      try await expect(["api.test:8000": 0, "10.213.0.53:8000": 0], from: caller, agent)
+      try await offer(at: "elsewhere.test")
+      try await expect(["api.test:8000": 6, "10.213.0.53:8000": 7], from: caller, agent)
+
+      // Without a new lookup.
+      try await offer(at: "api.test")
+      try await expect(["10.213.0.53:8000": 0], from: caller, agent)
+    }
+  }
+
   @Test func aGangAndAStoppingServiceStayReachable() async throws {
     try await Scratch.with { scratch in
       let host = try await NetworkHost(scratch)

@@ -56,7 +56,7 @@ final class BridgeFirewall: Sendable {
       var set: RuleSet = rules.rules(forwarding, bridge: endpoint.bridge)
       let blocking = rules.blocking(bridge: endpoint.bridge, subnet: forwarding.target.subnet)
       set.sharedRules += blocking.map { $0.entries + $0.rules } ?? []
-      set.sharedRules += closings(of: [endpoint.bridge]).flatMap { $0.entries + $0.rules }
+      set.sharedRules += try closings(of: [endpoint.bridge], forwarding.target.family).flatMap { $0.entries + $0.rules }
       set.sharedRules += markings(of: record, forwarding.target.family)
       sets[forwarding.target.family] = set
     }
@@ -153,7 +153,7 @@ final class BridgeFirewall: Sendable {
     for forwarding in rules.portForwarding(request, endpoint) {
       var set = rules.rules(forwarding, bridge: endpoint.bridge)
       set.groups += rules.blocking(bridge: endpoint.bridge, subnet: forwarding.target.subnet).map { [$0] } ?? []
-      set.groups += closings(of: [endpoint.bridge])
+      set.groups += try closings(of: [endpoint.bridge], forwarding.target.family)
       try Iptables(forwarding.target.family, programs: programs).synchronize(set) { _ in false }
       try forwarding.routeLoopback()
     }
@@ -166,14 +166,31 @@ final class BridgeFirewall: Sendable {
     return iptables
   }
 
-  private func closings(of bridges: Set<String>) -> [RuleGroup] {
-    settings.allowsRouting ? [] : bridges.sorted().map(BridgeRules.closing)
+  private func closings(of bridges: Set<String>, _ family: IPAddress.Family) throws -> [RuleGroup] {
+    if settings.allowsRouting || bridges.isEmpty { return [] }
+    let hidden = try addressesHiddenFromUplink(family)
+    return bridges.sorted().map { BridgeRules.closing(bridge: $0, hiding: hidden) }
+  }
+
+  /// Linux takes a packet for any of its addresses on every interface, and a mapped port passes the host's firewall. Only the
+  /// uplink is closed, because tunnels and the host's other bridges rightly lead to the private address.
+  private func addressesHiddenFromUplink(_ family: IPAddress.Family) throws -> [(address: IPAddress, interface: String)]
+  {
+    if settings.privateInterface.isEmpty { return [] }
+    let host: RouteSocket = try RouteSocket()
+    guard let own = try host.link(named: settings.privateInterface), let uplink = try BuiltInBridge.uplink(host),
+      uplink.index != own.index
+    else { return [] }
+
+    // Nothing arrives on these, so their addresses are meant to be reached by way of other interfaces.
+    if own.index == RouteSocket.loopbackIndex || own.kind == "dummy" { return [] }
+    return try host.addresses(family).filter { $0.link == own.index }.map { ($0.address.address, uplink.name) }
   }
 
   private func markings(of record: AttachmentRecord, _ family: IPAddress.Family) -> [Rule] {
     guard settings.isolatesTenants || record.request.isIsolated, let endpoint = record.endpoint else { return [] }
-    return endpoint.addresses.filter { $0.family == family }.map {
-      rules.marking(bridge: endpoint.bridge, subnet: $0.subnet)
+    return endpoint.addresses.filter { $0.family == family }.flatMap {
+      rules.markings(bridge: endpoint.bridge, subnet: $0.subnet)
     }
   }
 
@@ -199,7 +216,7 @@ final class BridgeFirewall: Sendable {
         set.groups += rules.blocking(bridge: bridge, subnet: forwarding.target.subnet).map { [$0] } ?? []
         forwardingOnly.merge(rules.forwarding(bridge: bridge))
       }
-      set.groups += closings(of: Set(wanted.filter { $0.forwarding.target.family == family }.map(\.bridge)))
+      set.groups += try closings(of: Set(wanted.filter { $0.forwarding.target.family == family }.map(\.bridge)), family)
       set.merge(RuleSet(sharedRules: attached.flatMap { markings(of: $0, family) }))
       let iptables = Iptables(family, programs: programs)
       // Many kernels lack the IPv6 tables, so they are left alone unless they are needed.

@@ -64,19 +64,28 @@ struct BridgeRules {
   /// Drops what is routed to the bridge, except replies and connections to mapped ports.
   ///
   /// It is in the mangle table, so that no ACCEPT of another firewall comes before it. Like the shared rules, it outlasts the attachments.
-  static func closing(bridge: String) -> RuleGroup {
+  /// - Parameter hidden: the host's addresses whose mapped ports are closed to what arrives on an interface.
+  static func closing(bridge: String, hiding hidden: [(address: IPAddress, interface: String)] = []) -> RuleGroup {
     let chain = Chain(.mangle, "CNI-IN-" + bridge)
+    let unmapped: [String] = ["-m", "conntrack", "!", "--ctstate", "RELATED,ESTABLISHED,DNAT", "-j", "DROP"]
+    let strays: [[String]] = hidden.map {
+      ["-i", $0.interface, "-m", "conntrack", "--ctorigdst", "\($0.address)", "-j", "DROP"]
+    }
     return RuleGroup(
-      chain: chain, rules: [["-m", "conntrack", "!", "--ctstate", "RELATED,ESTABLISHED,DNAT", "-j", "DROP"]],
+      chain: chain, rules: [unmapped] + strays,
       entries: [Chain(.mangle, "FORWARD").inserting(["!", "-i", bridge, "-o", bridge, "-j", chain.name])])
   }
 
-  /// Marks, before DNAT, what other machines address to the subnet itself. The ports of isolated attachments drop it.
-  func marking(bridge: String, subnet: IPNetwork) -> Rule {
+  /// Marks, before DNAT, what is addressed to the subnet itself from outside it. The ports of isolated attachments drop it.
+  func markings(bridge: String, subnet: IPNetwork) -> [Rule] {
     let bit: String = "0x" + String(PortFilter.routedMark, radix: 16)
-    return Chain(.mangle, "PREROUTING").inserting([
-      "-d", "\(subnet)", "!", "-i", bridge, "-j", "MARK", "--set-xmark", "\(bit)/\(bit)",
-    ])
+    let fromOtherMachine: [String] = ["!", "-i", bridge]
+    // The bridge has two subnets after a change of the settings. The answers of a mapped port pass.
+    let fromOtherSubnet: [String] = ["-i", bridge, "!", "-s", "\(subnet)", "-m", "conntrack", "!", "--ctstate", "DNAT"]
+    return [fromOtherMachine, fromOtherSubnet].map { origin in
+      Chain(.mangle, "PREROUTING").inserting(
+        ["-d", "\(subnet)"] + origin + ["-j", "MARK", "--set-xmark", "\(bit)/\(bit)"])
+    }
   }
 
   /// Drops what attachments send to blocked networks, except replies to connections from there.

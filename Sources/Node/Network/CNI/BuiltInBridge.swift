@@ -160,11 +160,13 @@ final class BuiltInBridge: Sendable {
   /// The MTU of the default route's interface if it is below Ethernet's, as in many clouds and tunnels. Larger packets
   /// from the bridge would depend on path MTU discovery.
   private static func uplinkMTU(_ host: RouteSocket) throws -> Int? {
+    try uplink(host).flatMap { (1280..<1500).contains($0.mtu) ? $0.mtu : nil }
+  }
+
+  /// The interface of the default route.
+  static func uplink(_ host: RouteSocket) throws -> Link? {
     // Only looked up: 192.0.2.1 is reserved for documentation, so no more specific route leads there.
-    guard let index = host.outgoingLink(to: IPAddress(.ipv4, value: 0xc000_0201)),
-      let mtu = try host.link(index: index)?.mtu
-    else { return nil }
-    return (1280..<1500).contains(mtu) ? mtu : nil
+    try host.outgoingLink(to: IPAddress(.ipv4, value: 0xc000_0201)).flatMap { try host.link(index: $0) }
   }
 }
 

@@ -17,6 +17,8 @@ public struct BridgeSettings: Sendable {
   public var isolatesTenants: Bool = false
   /// Whether other machines, and the host's other networks, may connect to the attachments' own addresses.
   public var allowsRouting: Bool = false
+  /// The interface whose addresses the default route's interface does not lead to, unless routing is allowed; empty for none.
+  public var privateInterface: String = ""
   /// CIDRs that attachments cannot open connections to.
   public var blockedNetworks: [String] = []
   /// The agent's own listeners, which no mapped port covers.

@@ -78,18 +78,32 @@ public final class EgressFilter: Sendable {
   public func takeRefused() throws(SystemError) -> [EgressRuleset.Destination: Int] {
     var found: [EgressRuleset.Destination: Int] = [:]
     for shelf in Shelf.all(.refused, hasPort: true) + Shelf.all(.refused, hasPort: false) {
-      let length: Int = shelf.shape.family.bitCount / 8
       for element in try elements(of: shelf) {
-        guard let key = element.nested(1).bytes(1), let address = IPAddress(bytes: Array(key.prefix(length))) else {
-          continue
-        }
-        let port: UInt16? = load(UInt16.self, from: Array(key.dropFirst(length)))?.bigEndian
+        guard let destination = Self.destination(of: element, on: shelf) else { continue }
         let packets: UInt64 = element.nested(7).nested(2).value(2, as: UInt64.self)?.bigEndian ?? 1
-        found[EgressRuleset.Destination(IPNetwork(address), port: port)] = Int(UInt32(clamping: packets))
+        found[destination] = Int(UInt32(clamping: packets))
       }
     }
     try transact(EgressRuleset.deletions(found.keys, from: .refused))
     return found
+  }
+
+  /// Closes at once those destinations that `allow` has opened and that are no longer wanted.
+  public func withdraw(where isUnwanted: (EgressRuleset.Destination) -> Bool) throws(SystemError) {
+    var unwanted: [EgressRuleset.Destination] = []
+    for shelf in Shelf.all(.resolved, hasPort: true) + Shelf.all(.resolved, hasPort: false) {
+      unwanted += try elements(of: shelf).compactMap { Self.destination(of: $0, on: shelf) }.filter(isUnwanted)
+    }
+    try transact(EgressRuleset.deletions(unwanted, from: .resolved))
+  }
+
+  private static func destination(of element: Attributes, on shelf: Shelf) -> EgressRuleset.Destination? {
+    let length: Int = shelf.shape.family.bitCount / 8
+    guard let key = element.nested(1).bytes(1), let address = IPAddress(bytes: Array(key.prefix(length))) else {
+      return nil
+    }
+    let port: UInt16? = load(UInt16.self, from: Array(key.dropFirst(length)))?.bigEndian
+    return EgressRuleset.Destination(IPNetwork(address), port: port)
   }
 
   private func elements(of shelf: Shelf) throws(SystemError) -> [Attributes] {

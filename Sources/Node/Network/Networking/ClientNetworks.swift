@@ -42,7 +42,9 @@ package final class ClientNetworks: Sendable {
 
   package init(_ client: ClientConfiguration, log: Logger) {
     configuration = client.networks
-    manager = NetworkManager(settings: client.networks.settings(stateDirectory: client.stateDirectory + "/network"))
+    var settings: NetworkSettings = client.networks.settings(stateDirectory: client.stateDirectory + "/network")
+    if client.networks.mapsEveryAddress != true { settings.bridge.privateInterface = client.networkInterface }
+    manager = NetworkManager(settings: settings)
     self.log = log.named("network")
   }
 

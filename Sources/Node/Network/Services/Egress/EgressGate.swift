@@ -23,6 +23,8 @@ package final class EgressGate: Sendable {
     var version: Int = 0
     var instances: EgressFilter.Entries?
     var machines: Set<IPAddress>?
+    /// The policy's `serviceHosts` that the kernel's resolved addresses are in line with.
+    var serviceHosts: Set<String>?
   }
 
   private typealias Answer = ResolvedNames.Answer
@@ -101,7 +103,7 @@ package final class EgressGate: Sendable {
       let (policy, version): (EgressPolicy, Int) = current
       if policy.settings.policy.mode == .allow {
         if network.version != version { try filter.remove() }
-        network.machines = nil
+        (network.machines, network.serviceHosts) = (nil, nil)
         return (network.version, network.instances) = (version, nil)
       }
       var changes: EgressFilter.Changes = EgressFilter.Changes()
@@ -125,10 +127,27 @@ package final class EgressGate: Sendable {
       try filter.apply(changes)
       // A failure is no reason to end tasks: their next lookup opens the address.
       if !areAnswersOpen { try? open(answers, by: policy, in: filter) }
+      // After a failure, the next call tries again.
+      if let hosts = policy.serviceHosts, hosts != network.serviceHosts, (try? realign(filter, with: policy)) != nil {
+        network.serviceHosts = hosts
+      }
 
       network.machines = policy.machines?.addresses ?? network.machines
       (network.version, network.instances) = (version, policy.instances ?? network.instances)
     }
+  }
+
+  /// A service's entry stays live when the service moves to another host name, so the former name's addresses have to be closed
+  /// one by one. Their answers are kept, and open again if the name returns.
+  private func realign(_ filter: EgressFilter, with policy: EgressPolicy) throws {
+    let answers: [Answer: ContinuousClock.Instant] = state.withLock { $0.resolved.answers }
+    if answers.isEmpty { return }
+
+    let wanted = Set(answers.keys.flatMap { policy.openings(for: $0.name, at: $0.address).keys })
+    // An address without an answer was opened by another process, for a name that is not known here.
+    let known = Set(answers.keys.map(\.address))
+    try filter.withdraw { known.contains($0.network.address) && !wanted.contains($0) }
+    try open(answers.filter { policy.isServiceHost($0.key.name) }, by: policy, in: filter)
   }
 
   /// What the policy has not named since the last call, as entries, and how often.
@@ -240,7 +259,10 @@ package final class EgressGate: Sendable {
 
     let policy: EgressPolicy = state.withLock { $0.policy }
     guard let learned else { return policy.ruleset.isAudit }
-    return (try? withFilters { try open(learned, by: policy, in: $1) }) != nil || policy.ruleset.isAudit
+    // The policy is read again under the lock, so that nothing is opened that `realign` has just closed.
+    let isOpen: Bool =
+      (try? withFilters { _, filter in try open(learned, by: state.withLock { $0.policy }, in: filter) }) != nil
+    return isOpen || policy.ruleset.isAudit
   }
 
   /// The addresses that stay open until `refreshNames` closes them, by name.

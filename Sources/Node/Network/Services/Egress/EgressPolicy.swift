@@ -109,6 +109,11 @@ struct EgressPolicy: Sendable {
     }
   }
 
+  /// The host names and ports that the named services open; nil until the servers have answered.
+  var serviceHosts: Set<String>? { instances == nil ? nil : Set(aliases.map { "\($0.rule)" }) }
+
+  func isServiceHost(_ name: String) -> Bool { aliases.contains { $0.rule.matches(name: name) } }
+
   /// Allows the host names that instances of the named services have as their addresses.
   mutating func followAliases(in catalog: DNSCatalog.Parts, local: LocalServices?) {
     aliases = []

@@ -110,6 +110,32 @@ import Testing
     #expect(try server.answers(host.namespace, at: "127.0.0.1", 9000))
   }
 
+  @Test(arguments: TestHost.Flavour.allCases) func theUplinkDoesNotLeadToAPrivateAddress(flavour: TestHost.Flavour)
+    throws
+  {
+    let host = try TestHost(flavour)
+    let hidden = "192.168.77.1"
+    try host.shell(
+      """
+      ip link add private up type veth peer name other; ip link set other up
+      ip address add \(hidden)/24 dev private
+      """)
+    try host.shell("ip route add \(hidden) via \(TestHost.address)", in: host.remote)
+    host.settings.bridge.privateInterface = "private"
+    let agent = host.agent()
+    let open = try agent.attach("open", ports: [9000], on: TestHost.address)
+    let server = try Server(in: agent.attach("closed", ports: [9000], on: hidden).namespace)
+
+    #expect(try server.isUnreachable(from: host.remote, at: hidden, 9000))
+    for client in [host.namespace, open.namespace] { #expect(try server.answers(client, at: hidden, 9000)) }
+    #expect(try Server(in: open.namespace).answers(host.remote, at: TestHost.address, 9000))
+    #expect(try agent.reconcile(live: ["open", "closed"]) == ReconcileReport())
+
+    host.settings.bridge.allowsRouting = true
+    #expect(try host.agent().reconcile(live: ["open", "closed"]).problems == [])
+    #expect(try server.answers(host.remote, at: hidden, 9000))
+  }
+
   @Test func aHostAddressLimitsAMapping() throws {
     let host = try TestHost()
     try host.shell("ip address add 10.213.0.9/24 dev eth0")
@@ -238,6 +264,22 @@ import Testing
     try host.agent().attach("web", ports: [9000], tenant: "blue")
     try host.agent().attach("stranger", tenant: "red")
     #expect(try Server(in: web.namespace, port: 81).answers(stranger.namespace, at: web.addressIPv6, 81))
+  }
+
+  @Test func tenantsStayIsolatedAcrossAChangeOfTheSubnet() throws {
+    let host = try TestHost()
+    host.settings.bridge.isolatesTenants = true
+    let old = try host.agent().attach("old", ports: [9000], tenant: "blue")
+    host.settings.bridge.subnet = "172.27.0.0/20"
+    let agent = host.agent()
+    let new = try agent.attach("new", ports: [9001], tenant: "red")
+    let (oldServer, newServer) = (try Server(in: old.namespace), try Server(in: new.namespace))
+
+    #expect(try oldServer.isUnreachable(from: new.namespace, at: old.address, 80))
+    #expect(try newServer.isUnreachable(from: old.namespace, at: new.address, 80))
+    #expect(try oldServer.answers(new.namespace, at: TestHost.address, 9000))
+    #expect(try newServer.answers(old.namespace, at: TestHost.address, 9001))
+    #expect(try agent.reconcile(live: ["old", "new"]) == ReconcileReport())
   }
 
   @Test func isolationIsTurnedOnAndOffForRunningAttachments() throws {
