@@ -96,11 +96,112 @@ struct PrivateServiceTests {
     }
   }
 
+  /// A private service "db" that listens only on loopback, and logs its callers' addresses.
+  private func startLoopbackServer(on host: NetworkHost) async throws -> Agent {
+    let agent = try host.agent()
+    try await agent.start()
+    let service = "service {\nname = \"db\"\nport = 8000\nprivate = true\n}\n"
+    let script = "echo db >/local/index.html; exec /bin/busybox httpd -f -v -p 127.0.0.1:8000 -h /local"
+    try await agent.submit("db", shellJob("db", script: script, group: service + Self.quickUpdate))
+    try await until("db is healthy") { try await agent.get("/v1/job/db/health")["Status"] == "healthy" }
+    return agent
+  }
+
+  @Test func everyStageOfACallerReachesAProgramOnLoopback() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      let agent = try await startLoopbackServer(on: host)
+      let hooks = ["prestart", "poststop"]
+      let tasks = hooks.map { hook in
+        """
+        task "\(hook)" {
+          driver = "exec"
+          lifecycle { hook = "\(hook)" }
+          config {
+            command = "curl"
+            args    = ["-fsS", "db:8000"]
+          }
+        }
+
+        """
+      }
+      let output = try await agent.output(
+        ofBatch: "work", script: "curl -fsS db:8000", driver: "raw_exec", group: "uses = [\"db\"]\n" + tasks.joined())
+      #expect(output == "db\n")
+      let work = try await agent.allocation(of: "work", being: "complete")
+      for hook in hooks { #expect(try await agent.log(work, hook) == "db\n") }
+
+      // The program must not take its callers for local ones.
+      let callers = try await agent.log(agent.allocation(of: "db", being: "running"), "db", "stderr")
+      #expect(callers.contains("response:200") && !callers.contains("127.0.0.1"), "\(callers)")
+    }
+  }
+
+  @Test(.enabled(if: Files.exists("/usr/bin/javac"), "needs a JDK")) func aJavaTaskCallsAService() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      let agent = try await startLoopbackServer(on: host)
+      // With `--source`, the JDK takes a source file in the place of a class.
+      let job = """
+        job "jvm" {
+          type = "batch"
+          group "jvm" {
+            uses = ["db"]
+            task "jvm" {
+              driver = "java"
+              config {
+                class       = "/local/Call.java"
+                jvm_options = ["--source", "11"]
+              }
+              template {
+                destination = "local/Call.java"
+                data        = <<-EOT
+                  class Call {
+                    public static void main(String[] arguments) throws Exception {
+                      java.net.URI.create("http://db:8000/").toURL().openStream().transferTo(System.out);
+                    }
+                  }
+                EOT
+              }
+            }
+          }
+        }
+        """
+      try await agent.submit("jvm", job)
+      #expect(try await agent.log(agent.allocation(of: "jvm", being: "complete"), "jvm") == "db\n")
+    }
+  }
+
+  @Test(.enabled(if: Files.exists("/usr/lib/python3/dist-packages/grpc"), "needs python3-grpcio"))
+  func aGRPCCheckReachesAPrivatePort() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      let agent = try host.agent()
+      try await agent.start()
+      let script = """
+        exec /usr/bin/python3 -c "
+        import concurrent.futures, grpc
+        methods = {'Check': grpc.unary_unary_rpc_method_handler(lambda *_: bytes([8, 1]))}
+        handler = grpc.method_handlers_generic_handler('grpc.health.v1.Health', methods)
+        server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), [handler])
+        server.add_insecure_port('0.0.0.0:8000')
+        server.start()
+        server.wait_for_termination()"
+        """
+      let check = "check {\ntype = \"grpc\"\ninterval = \"1s\"\ntimeout = \"5s\"\n}\n"
+      let service = "service {\nname = \"rpc\"\nport = 8000\nprivate = true\n\(check)}\n"
+      try await agent.submit("rpc", shellJob("rpc", script: script, group: service + Self.quickUpdate, memory: 256))
+      try await until("its check passes") { try await agent.get("/v1/job/rpc/health")["Status"] == "healthy" }
+    }
+  }
+
   @Test(.enabled(if: Files.exists("/usr/bin/umoci") && Files.exists("/usr/bin/skopeo"), "needs umoci and skopeo"))
   func aContainerCallsAServiceAndATaskOfItsGroupByName() async throws {
     try await Scratch.with { scratch in
       let host = try await NetworkHost(scratch)
-      let agent = try host.agent(serverSettings: "mesh { default_intention = \"deny\" }")
+      let agent = try host.agent(
+        settings: "plugin \"docker\" {\n config {\n volumes {\n enabled = true\n}\n}\n}",
+        serverSettings: "mesh { default_intention = \"deny\" }")
       try await agent.start()
       try await agent.submit("db", server("db", text: "db", group: Self.quickUpdate))
 

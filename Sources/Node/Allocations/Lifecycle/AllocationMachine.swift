@@ -18,6 +18,8 @@ package struct AllocationMachine: Sendable {
   package struct Member: Sendable {
     package var stage: Stage
     var isLeader: Bool
+    /// A sidecar that runs on until the poststop tasks have ended, because they need it too.
+    var servesPoststop: Bool = false
     package var machine: TaskMachine
   }
 
@@ -98,9 +100,11 @@ package struct AllocationMachine: Sendable {
 
   package init() {}
 
-  package mutating func add(_ name: String, stage: Stage, isLeader: Bool, machine: TaskMachine) {
+  package mutating func add(
+    _ name: String, stage: Stage, isLeader: Bool, servesPoststop: Bool = false, machine: TaskMachine
+  ) {
     order.append(name)
-    members[name] = Member(stage: stage, isLeader: isLeader, machine: machine)
+    members[name] = Member(stage: stage, isLeader: isLeader, servesPoststop: servesPoststop, machine: machine)
   }
 
   /// One step; effects are to be carried out in order.
@@ -229,8 +233,10 @@ package struct AllocationMachine: Sendable {
   }
 
   private mutating func endWhatMustEnd(_ now: Moment, _ random: UInt64, _ effects: inout [Effect]) {
-    let working = order.filter { isStandby || members[$0]?.stage != .poststop }
-    if let failed = working.first(where: { members[$0]?.machine.hasFailed == true }) {
+    let candidates = order.filter { isStandby || members[$0]?.stage != .poststop }
+    let awaitsPoststop = !isStandby && !all({ $0 == .poststop }, \.isDead)
+    let working = candidates.filter { !awaitsPoststop || members[$0]?.servesPoststop == false }
+    if let failed = candidates.first(where: { members[$0]?.machine.hasFailed == true }) {
       for name in working where name != failed {
         end(name, .siblingFailed(failed, at: now.wall), now, random, &effects)
       }
@@ -302,7 +308,7 @@ package struct AllocationMachine: Sendable {
     case .poststart, .poststartSidecar:
       return !stopAsked && all({ $0 == .main }, \.isRunning)
     case .poststop:
-      return all({ $0 != .poststop }, \.isDead)
+      return members.values.allSatisfy { $0.stage == .poststop || $0.servesPoststop || $0.machine.isDead }
     }
   }
 

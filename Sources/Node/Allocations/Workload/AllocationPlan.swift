@@ -45,6 +45,7 @@ package struct AllocationPlan: Sendable {
     for task in group.tasks {
       machine.add(
         task.name, stage: stage(of: task), isLeader: task.leader,
+        servesPoststop: task.isBuiltInProxy && stage(of: task) == .prestartSidecar && !group.uses.isEmpty,
         machine: TaskMachine(
           settings: settings(of: task, maxKillTimeout: maxKillTimeout),
           tracker: RestartTracker(policy: policy(of: task), successEnds: successEnds(task))))

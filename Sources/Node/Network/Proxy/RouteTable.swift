@@ -57,6 +57,7 @@ struct RouteTable {
           let route: Route = route(.inbound, service.name, at: .tcp(inbound.address), to: service.targets)
           (route.credentials, route.intentions) = (credentials[service.name], service.intentions)
           (route.transport, route.connectNanoseconds) = (transport, inbound.connectTimeout.count)
+          route.fallback = service.fallback
           return route
         })
     }

@@ -79,6 +79,8 @@ public struct ProxyService: Record {
   public var intentions: MeshIntentions = MeshIntentions()
   /// Set if they expect TLS.
   public var tls: ProxyTargetTLS?
+  /// Tried when no target answers. The connection comes from the first target's address, which is one of the proxy's own.
+  public var fallback: MeshAddress?
 
   /// Every field at its default.
   public init() {}
@@ -89,6 +91,7 @@ public struct ProxyService: Record {
     v.field(2, "Targets", &targets)
     v.field(3, "Intentions", &intentions)
     v.field(4, "TLS", &tls)
+    v.field(226, "Fallback", &fallback, .omitEmpty)
   }
 }
 

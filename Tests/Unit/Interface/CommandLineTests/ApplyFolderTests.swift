@@ -79,6 +79,19 @@ import Testing
     #expect(outcome.output.hasSuffix("Registered job \"b\"\nRegistered job \"a\"\n"), "\(outcome)")
   }
 
+  @Test(arguments: [("[]", ["b", "a"]), (#"["a"]"#, ["a", "b"])])
+  func aJobIsRegisteredAfterTheServicesThatItUses(usedByB: String, order: [String]) async throws {
+    func job(_ name: String, uses: String) -> String {
+      let group = #"{"Name": "g", "Uses": \#(uses), "Services": [{"Name": "\#(name)", "Private": true}]}"#
+      return #"{"Job": {"ID": "\#(name)", "TaskGroups": [\#(group)]}}"#
+    }
+    let folder = try TemporaryFolder(files: ["a.json": job("a", uses: #"["b"]"#), "b.json": job("b", uses: usedByB)])
+    let plan: [FakeAgent.Answer] = [#"{"Diff": {"Type": "Added"}}"#]
+    let (outcome, _) = try await FakeAgent.run(
+      ["apply", folder.path], ["PUT /v1/job/a/plan": plan, "PUT /v1/job/b/plan": plan, "PUT /v1/jobs": ["{}"]])
+    #expect(outcome.output.hasSuffix(order.map { "Registered job \"\($0)\"\n" }.joined()), "\(outcome)")
+  }
+
   @Test(arguments: [#"{"worker": {{ env "A" }}}"#, #"{"type": "host", "port": 1}"#, #"{"Name": "a"}"#, ""])
   func unusableJSONComesWithTheWayToLeaveItOut(text: String) async throws {
     let folder = try TemporaryFolder(files: ["config.json": text])

@@ -88,6 +88,8 @@ struct ProxyPlan: Sendable, Equatable {
     if proxy.localServicePort > 0 || !["", "0"].contains(service.portLabel) {
       let port: Int = proxy.localServicePort > 0 ? proxy.localServicePort : try places.listener(service.portLabel).port
       own.targets = [MeshAddress(local, port)]
+      // Many programs listen only on loopback unless they are told otherwise.
+      if proxy.localServiceAddress.isEmpty, local != Self.loopback { own.fallback = MeshAddress(Self.loopback, port) }
     }
     if let name = PrivateName(parsing: own.name) {
       own.intentions.rules = [MeshRule(namespace: "*", source: name.caller, allows: true)]

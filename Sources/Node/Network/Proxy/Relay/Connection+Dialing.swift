@@ -106,15 +106,18 @@ extension Connection {
     dial.hasHope = dial.hasHope || !isRefusal
   }
 
+  private var untriedFallback: MeshAddress? { route?.fallback.flatMap { dial.tried.contains($0) ? nil : $0 } }
+
   private func tryNext() {
     guard let route else { return }
     let now: Int64 = proxy.loop.now
-    while now < dial.deadline, let target = route.balancer.pick(besides: dial.tried, now: now) {
+    while now < dial.deadline, let target = route.balancer.pick(besides: dial.tried, now: now) ?? untriedFallback {
       dial.tried.insert(target)
       if dial.attempts > 0 { route.counts.value.retries += 1 }
       (dial.target, dial.attempts, dial.isVerified) = (target, dial.attempts + 1, false)
       do throws(SystemError) {
-        back = try Stream.connect(to: target, proxy.loop, proxy.sessions)
+        let source: String? = target == route.fallback ? route.balancer.instances.first?.host : nil
+        back = try Stream.connect(to: target, from: source, proxy.loop, proxy.sessions)
         back?.connection = self
         // A silent instance leaves time for the others.
         let isLast: Bool = dial.tried.count >= route.balancer.instances.count

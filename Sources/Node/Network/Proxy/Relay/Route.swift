@@ -21,6 +21,8 @@ final class Route {
   let service: String
   let counts: Counts
   var balancer: Balancer = Balancer()
+  /// See `ProxyService.fallback`.
+  var fallback: MeshAddress?
   var transport: Transport = .plain
   /// What the proxy shows in the mesh on this route; nil for an exposed path.
   var credentials: Credentials?

@@ -42,10 +42,22 @@ final class Stream: EventHandler {
     (self.number, self.isConnecting, self.loop, self.context) = (number, isConnecting, loop, context)
   }
 
-  static func connect(to target: MeshAddress, _ loop: EventLoop, _ context: SessionContext) throws(SystemError)
-    -> Stream
+  /// - Parameter source: the address that the connection comes from; nil lets the kernel choose.
+  static func connect(to target: MeshAddress, from source: String? = nil, _ loop: EventLoop, _ context: SessionContext)
+    throws(SystemError) -> Stream
   {
-    let socket: FileDescriptor = try SocketAddress(target).startDial(prepare: tune)
+    var origin: SocketAddress?
+    if let source { origin = try SocketAddress(MeshAddress(source, 0)) }
+
+    var bound: Int32 = 0
+    let socket: FileDescriptor = try SocketAddress(target).startDial { number in
+      tune(number)
+      guard let origin else { return }
+      // The port is then chosen at connect(2), which can reuse one in TIME_WAIT.
+      _ = serai_net_set_option(number, Int32(IPPROTO_IP), IP_BIND_ADDRESS_NO_PORT, 1)
+      bound = withUnsafePointer(to: origin.native) { serai_net_bind(number, $0) }
+    }
+    guard bound >= 0 else { throw SystemError("bind", source ?? "", Errno(rawValue: -bound)) }
     return Stream(adopting: socket.release(), isConnecting: true, loop, context)
   }
 

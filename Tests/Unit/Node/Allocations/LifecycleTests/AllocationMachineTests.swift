@@ -14,7 +14,7 @@ private struct Rig {
 
   mutating func add(
     _ name: String, _ stage: AllocationMachine.Stage = .main, leader: Bool = false, batch: Bool = false,
-    attempts: Int = 1, shutdownDelay: Nanoseconds = .zero
+    attempts: Int = 1, shutdownDelay: Nanoseconds = .zero, servesPoststop: Bool = false
   ) {
     var policy = RestartTracker.Policy()
     policy.attempts = attempts
@@ -23,7 +23,7 @@ private struct Rig {
     settings.name = name
     settings.shutdownDelay = shutdownDelay
     machine.add(
-      name, stage: stage, isLeader: leader,
+      name, stage: stage, isLeader: leader, servesPoststop: servesPoststop,
       machine: TaskMachine(
         settings: settings,
         tracker: RestartTracker(policy: policy, successEnds: batch || stage == .prestart || stage == .poststop)))
@@ -272,6 +272,25 @@ private struct Rig {
     rig.handle(.begin)
     rig.handle(.watchHealth(HealthWatch(minimumHealthyTime: .zero, deadline: rig.now.steady)))
     #expect(rig.machine.health?.verdict == true)
+  }
+
+  @Test(arguments: ["succeeds", "fails", "is stopped"]) func aProxyOutlastsThePoststopTasks(work: String) {
+    var rig = Rig()
+    rig.add("proxy", .prestartSidecar, servesPoststop: true)
+    rig.add("work", batch: true, attempts: 0)
+    rig.add("after", .poststop)
+    rig.handle(.begin)
+    for name in ["proxy", "work"] { rig.run(name) }
+
+    if work == "is stopped" { rig.handle(.stop) }
+    rig.exit("work", work == "fails" ? 1 : 0)
+    #expect(rig.phase("proxy") == .running && rig.phase("after") == .settingUp)
+
+    rig.run("after")
+    rig.exit("after", 0)
+    #expect(rig.effects.contains(.task("proxy", .signal("SIGINT"))))
+    rig.exit("proxy", 0)
+    #expect(rig.machine.finished)
   }
 
   @Test func runningOutOfTimeCompletesWithoutPoststopTasks() {

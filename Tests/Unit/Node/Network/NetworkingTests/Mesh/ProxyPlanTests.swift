@@ -36,6 +36,7 @@ struct ProxyPlanTests {
 
     let offering = try plan(of: "web.shop.private")
     #expect(offering.configuration.inbound?.services.flatMap(\.targets).map(\.text) == ["172.26.64.2:80"])
+    #expect(offering.configuration.inbound?.services.first?.fallback?.text == "127.0.0.1:80")
     let intentions = try #require(offering.configuration.inbound?.services.first?.intentions)
     #expect(intentions.rules.map(\.source) == ["web.shop.private-caller"] && !intentions.allowsByDefault)
 
