@@ -31,6 +31,7 @@ fi
 if [ ! -e "$PGDATA/PG_VERSION" ]; then
   echo "${POSTGRES_PASSWORD:?}" >/tmp/password
   initdb --auth-local trust --auth-host scram-sha-256 --pwfile /tmp/password
+  echo 'host all all all scram-sha-256' >>"$PGDATA/pg_hba.conf"
 fi
 exec postgres -h '*'
 END
