@@ -98,7 +98,7 @@ struct PrivateServiceTests {
 
   /// A private service "db" that listens only on loopback, and logs its callers' addresses.
   private func startLoopbackServer(on host: NetworkHost) async throws -> Agent {
-    let agent = try host.agent()
+    let agent = try host.agent(settings: "plugin \"raw_exec\" {\n config {\n enabled = true\n }\n}")
     try await agent.start()
     let service = "service {\nname = \"db\"\nport = 8000\nprivate = true\n}\n"
     let script = "echo db >/local/index.html; exec /bin/busybox httpd -f -v -p 127.0.0.1:8000 -h /local"
