@@ -51,11 +51,13 @@ extension SchedulingRun {
     if decision.groups.contains(where: { !$0.placements.isEmpty }) { noteOmittedInstances() }
 
     if let job = job?.value, job.isAllAtOnce {
-      placeAllAtOnce(decision, random: &random)
+      sparingVictims { $0.placeAllAtOnce(decision, random: &random) }
       plan.gangVariables = gangVariables(of: job, beside: allocations)
     } else {
       for id in swapped { present.remove(id) }
-      for group in decision.groups { place(group, deployment: decision.deployment, random: &random) }
+      sparingVictims { run in
+        for group in decision.groups { run.place(group, deployment: decision.deployment, random: &random) }
+      }
     }
     finishReplacements(of: decision)
     stopSurplus(surplus, of: decision)
@@ -285,7 +287,7 @@ extension SchedulingRun {
         if preemption == nil {
           preemption = PreemptionRanking(
             NodePreemption(
-              requirement: requirement, state: state, priority: priority, own: present),
+              requirement: requirement, state: state, priority: priority, own: present, condemnedGangs: condemnedGangs),
             ranking: ranking, use: use, stopped: ending)
         }
         chosen = preemption?.choose(

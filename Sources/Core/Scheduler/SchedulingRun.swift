@@ -29,6 +29,8 @@ struct SchedulingRun {
   var distinctPlaces: DistinctPlaces?
   /// Allocations that the plan stops, those of other jobs that it preempts included.
   var stopped: Set<Identifier> = []
+  /// Gangs that the plan is expected to stop, so that their capacity costs nothing more.
+  var condemnedGangs: Set<JobKey> = []
   /// The allocations whose update the budget has permitted, but whose replacements have found no node.
   var unplacedUpdates: [StoredAllocation] = []
   /// The allocations that are to be replaced together. The plan is used only if it stops them all.

@@ -12,6 +12,8 @@ struct NodePreemption {
   private let scope: PreemptionScope
   /// The job's own allocations, which it doesn't preempt.
   let own: PresentAllocations
+  /// Gangs that count as broken although they have lost no member yet.
+  private let condemnedGangs: Set<JobKey>
   private var search = PreemptionSearch()
   private var gangs: [JobKey: RunningGang] = [:]
   // The node that was surveyed last. The arrays are kept from node to node for their storage.
@@ -24,11 +26,15 @@ struct NodePreemption {
   private var doomed: [Identifier] = []
   private var places: [HeldAllocation] = []
 
-  init(requirement: GroupRequirement, state: StateReader, priority: Int, own: PresentAllocations) {
+  init(
+    requirement: GroupRequirement, state: StateReader, priority: Int, own: PresentAllocations,
+    condemnedGangs: Set<JobKey> = []
+  ) {
     self.requirement = requirement
     self.state = state
     scope = PreemptionScope(priority: priority, namespace: requirement.namespace, state)
     self.own = own
+    self.condemnedGangs = condemnedGangs
   }
 
   /// By how much the priority of a victim has to be lower at least.
@@ -102,7 +108,7 @@ struct NodePreemption {
         continue
       }
 
-      if gang.isBroken(byStopping: stopped) {
+      if gang.isBroken(byStopping: stopped) || condemnedGangs.contains(allocation.jobKey) {
         doomed.append(candidate.id)
         need &-= candidate.freed
       } else if let position = positions[allocation.jobKey] {

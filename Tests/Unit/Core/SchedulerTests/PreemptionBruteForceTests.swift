@@ -79,6 +79,30 @@ import Testing
     #expect(evicted("single") == 1 && evicted("gang") + evicted("other") == 2)
   }
 
+  /// The gang's three GPUs lie beside the single job's one, or each on a node of its own.
+  @Test(arguments: [1, 4], [(1, false), (2, false), (3, true), (4, true)])
+  func aGangThatHasToStopSparesEarlierVictims(nodes: Int, urgent: (count: Int, isGang: Bool)) throws {
+    var cluster = Cluster()
+    try cluster.addNodes(nodes) { number, node in
+      node.nodeResources?.devices = [Self.linkedPairs(4 / nodes, on: number)]
+    }
+    try cluster.allowPreemption()
+    var gang = Self.gpuJob("gang", priority: 20, gpus: 1, count: 3)
+    gang.gang = true
+    for low in [gang, Self.gpuJob("single", priority: 20, gpus: 1)] {
+      try cluster.run(low)
+      try cluster.settle(low.id)
+    }
+
+    var job = Self.gpuJob("urgent", priority: 80, gpus: 1, count: urgent.count)
+    if urgent.isGang { job.gang = true }
+    #expect(try cluster.run(job).plan.placements.count == urgent.count)
+
+    func isEvicted(_ id: String) -> Bool { cluster.allocations(id).contains { $0.desiredStatus == .evict } }
+    #expect(isEvicted("gang") == (urgent.count > 1))
+    #expect(isEvicted("single") == [1, 4].contains(urgent.count))
+  }
+
   /// An id is that of the device's pair, and one more character.
   private static func linkedPairs(_ count: Int, on node: Int) -> NodeDeviceResource {
     var device = NodeDeviceResource()
