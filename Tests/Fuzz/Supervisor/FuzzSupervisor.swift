@@ -84,7 +84,7 @@ private func fuzzCgroups(_ text: String) {
   _ = CgroupLayout.find(in: Proc.mounts(in: text)) { _ in text }
   _ = CgroupFile.table(in: text)
   _ = CgroupFile.sum(text, key: "rbytes")
-  _ = CgroupFile.pressure(text)
+  _ = CgroupFile.pressure(ArraySlice(text.utf8))
   let values = CgroupFile.values(["cache", "total_rss"], in: Array(text.utf8)[...])
   precondition(values.count == 2)
   _ = CgroupFile.number(in: text)

@@ -125,6 +125,13 @@ import Testing
         let cpu = stats["Tasks"]?["busy"]?["ResourceUsage"]?["CpuStats"]
         return (cpu?["ThrottledPeriods"]?.intValue ?? 0) > 2
       }
+
+      try await until("the metrics have the time for which it was held back") {
+        let series = "nomad_client_allocs_pressure_throttled_seconds"
+        return try await agent.scrape().sum(series, "alloc_id=\"\(allocation.id)\"") ?? 0 > 0
+      }
+      let status = try await agent.succeeds("alloc", "status", allocation.id)
+      #expect(status.contains("Task Pressure:"), "\(status)")
     }
   }
 

@@ -220,6 +220,10 @@ def processor_and_process_limits():
     spinner = agent.task("exec", "while :; do :; done", config={"cpu_hard_limit": True})
     start("spinner", spinner)
     eventually(lambda: require(counter(group_of("spinner"), "cpu.stat", "nr_throttled") > 0, "the task is not throttled"))
+    for cause in ("cpu", "throttled"):
+        eventually(lambda: require(
+            f"nomad_client_allocs_pressure_{cause}_seconds{{" in shell("serai operator api '/v1/metrics?format=prometheus'"),
+            f"no metric counts the waiting for {cause}"))
     agent.stop("spinner")
 
     agent.submit("forks", "batch", [agent.task("docker", "for i in $(seq 20); do sleep 9 & done", config={"pids_limit": 10})])

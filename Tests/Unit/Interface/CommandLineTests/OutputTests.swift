@@ -173,6 +173,29 @@ import Testing
         """)
   }
 
+  @Test func allocStatusShowsWhatATaskWaitsFor() async throws {
+    let usage = """
+      {"Tasks": {"server": {"ResourceUsage": {"Pressure": {
+        "cpu": {"Percent": 0.2, "Time": 40000000}, "disk": {"Percent": 99.6, "Time": 3000000000},
+        "throttled": {"Percent": 25, "Time": 9000000000}}}}}}
+      """
+    let (outcome, _) = try await FakeAgent.run(
+      ["alloc", "status", "ef92c6bb"],
+      [
+        "GET /v1/allocations": [.init("[\(Canned.allocationStub)]")],
+        "GET /v1/allocation/\(Canned.allocation)": [.init(Canned.wholeAllocation)],
+        "GET /v1/client/allocation/\(Canned.allocation)/stats": [.init(usage)],
+      ])
+    let block = """
+      Task Pressure:
+      CPU Wait   Memory Wait  Disk Wait  Throttled
+      0% (40ms)  -            100% (3s)  25% (9s)
+
+      Task Events:
+      """
+    #expect(outcome.output.contains(block), "\(outcome.output)")
+  }
+
   @Test func nodeStatusListsAndShows() async throws {
     let stub = """
       [{"ID": "\(Canned.node)", "Name": "client1", "Datacenter": "dc1", "NodePool": "default", "NodeClass": "",

@@ -46,7 +46,7 @@ package struct UsageSample: Sendable {
     for cause in PressureStats.Cause.allCases {
       var pressure = PressureStats()
       pressure.time = statistics.nanosecondsWaited(for: cause)
-      // Throttling is added up over the cores, and a long stall may be counted only at its end.
+      // Throttling is added up over the cores.
       pressure.percent = min(percent(pressure.time, before?.statistics.nanosecondsWaited(for: cause)), 100)
       // cgroup v1 and most driver plugins count no pressure, and a zero would claim that there is none.
       if pressure.time > 0 { usage.pressure[cause.rawValue] = pressure }

@@ -101,8 +101,8 @@ public protocol CgroupDriver: Sendable {
   /// Opens the files that `usage` reads, for groups that are asked about again and again: most of the time goes into
   /// opening them. Every open file takes some kilobytes of the kernel's memory.
   func usageFiles(_ path: String) -> UsageFiles?
-  /// The same from open files; nil when the group has gone. Where nothing of the group has run since the last time, which two
-  /// or three files tell, the others are not read.
+  /// The same from open files; nil when the group has gone. Where nothing of the group has run or waited since the last time,
+  /// which a few short files tell, the others are not read.
   func usage(of files: UsageFiles, isThrottled: Bool) -> CgroupStatistics?
   /// A descriptor that reports `memoryEventInterest` once the group has reached its memory limit; nil where the kernel cannot tell.
   func outOfMemoryEvents(_ path: String) throws(SystemError) -> FileDescriptor?
@@ -250,9 +250,11 @@ enum CgroupFile {
   }
 
   /// The "some" total of a pressure file, microseconds.
-  static func pressure(_ text: String) -> UInt64 {
-    guard let line = text.split(separator: "\n").first(where: { $0.hasPrefix("some ") }) else { return 0 }
-    return sum(String(line), key: "total")
+  static func pressure(_ bytes: ArraySlice<UInt8>) -> UInt64 {
+    // It ends the first line. This is read for every idle task too, so it makes no strings.
+    let line = bytes.prefix { $0 != UInt8(ascii: "\n") }
+    guard line.starts(with: "some ".utf8), let sign = line.lastIndex(of: UInt8(ascii: "=")) else { return 0 }
+    return number(in: line[(sign + 1)...])
   }
 
   /// A group and all groups inside it, innermost first: processes may have made some (as root with the host's view).

@@ -226,12 +226,12 @@ public struct CgroupV2: CgroupDriver, Equatable {
 
   /// In the order of `UsageFile`.
   private static let usageNames: [StaticString] = [
-    "cpu.stat", "memory.current", "memory.peak", "memory.swap.current", "memory.stat", "memory.events", "pids.current",
-    "io.stat", "cpu.pressure", "memory.pressure", "io.pressure",
+    "cpu.stat", "memory.current", "cpu.pressure", "memory.pressure", "io.pressure", "memory.peak",
+    "memory.swap.current", "memory.stat", "memory.events", "pids.current", "io.stat",
   ]
   private enum UsageFile: Int, CaseIterable {
-    case processorTime, memory, memoryPeak, swap, memoryParts, events, pids, io
-    case processorPressure, memoryPressure, ioPressure
+    case processorTime, memory, processorPressure, memoryPressure, ioPressure
+    case memoryPeak, swap, memoryParts, events, pids, io
   }
 
   /// See `CgroupDriver`.
@@ -268,7 +268,12 @@ public struct CgroupV2: CgroupDriver, Equatable {
     result.throttledPeriods = cpu[3]
     result.throttledNanoseconds = cpu[4] &* 1000
     result.memoryBytes = CgroupFile.number(in: read(.memory))
+    // A task that does nothing but wait uses no CPU time.
+    result.cpuPressureMicroseconds = CgroupFile.pressure(read(.processorPressure))
+    result.memoryPressureMicroseconds = CgroupFile.pressure(read(.memoryPressure))
+    result.ioPressureMicroseconds = CgroupFile.pressure(read(.ioPressure))
     if let last, result.hasNotRun(since: last) { return last }
+
     result.memoryPeakBytes = CgroupFile.number(in: read(.memoryPeak))
     result.swapBytes = CgroupFile.number(in: read(.swap))
     let memory = CgroupFile.values(
@@ -282,9 +287,6 @@ public struct CgroupV2: CgroupDriver, Equatable {
     let io = String(decoding: read(.io), as: UTF8.self)
     result.ioReadBytes = CgroupFile.sum(io, key: "rbytes")
     result.ioWriteBytes = CgroupFile.sum(io, key: "wbytes")
-    result.cpuPressureMicroseconds = CgroupFile.pressure(String(decoding: read(.processorPressure), as: UTF8.self))
-    result.memoryPressureMicroseconds = CgroupFile.pressure(String(decoding: read(.memoryPressure), as: UTF8.self))
-    result.ioPressureMicroseconds = CgroupFile.pressure(String(decoding: read(.ioPressure), as: UTF8.self))
     return result
   }
 }

@@ -45,11 +45,14 @@ public final class UsageFiles {
 }
 
 extension CgroupStatistics {
-  /// Whether no process of the group has run since, going by its CPU time to the nanosecond (or microsecond, v2) and its
+  /// Whether no process of the group has run or waited since, going by its CPU time to the nanosecond (or microsecond, v2) and its
   /// memory to the page: then nothing else of it has changed either. Memory that the kernel takes away or swaps out changes
   /// what is charged.
   func hasNotRun(since last: CgroupStatistics) -> Bool {
     cpuUserNanoseconds == last.cpuUserNanoseconds && cpuSystemNanoseconds == last.cpuSystemNanoseconds
       && cpuNanoseconds == last.cpuNanoseconds && memoryBytes == last.memoryBytes
+      && cpuPressureMicroseconds == last.cpuPressureMicroseconds
+      && memoryPressureMicroseconds == last.memoryPressureMicroseconds
+      && ioPressureMicroseconds == last.ioPressureMicroseconds
   }
 }

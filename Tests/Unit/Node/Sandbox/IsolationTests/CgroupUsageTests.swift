@@ -60,6 +60,26 @@ extension CgroupTests {
     }
   }
 
+  @Test(arguments: ["cpu.pressure", "memory.pressure", "io.pressure"])
+  func waitingIsCountedWhileNothingOfTheGroupRuns(file: String) throws {
+    func pressure(_ total: Int) -> String {
+      "some avg10=0.00 avg60=0.00 avg300=0.00 total=\(total)\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=7\n"
+    }
+    try withTree([]) { base in
+      try populate("\(base)/g", ["cpu.stat": Self.cpu, "memory.current": "4096\n", file: pressure(10)])
+      let driver = CgroupV2(mount: base)
+      let files = try #require(driver.usageFiles("g"))
+      func waited() throws -> UInt64 {
+        let usage = try #require(driver.usage(of: files, isThrottled: false))
+        return usage.cpuPressureMicroseconds + usage.memoryPressureMicroseconds + usage.ioPressureMicroseconds
+      }
+
+      #expect(try waited() == 10)
+      try FileDescriptor.open("\(base)/g/\(file)", [.writeOnly]).writeAll(Array(pressure(2000).utf8), at: 0)
+      #expect(try waited() == 2000)
+    }
+  }
+
   /// Directories stand for files that can be opened but not read, and the kernel's memory is told in parts, as before Linux 5.18.
   @Test func aGroupIsGoneOnlyWhenItsFirstFileCannotBeRead() throws {
     try withTree(["g/cpu.pressure", "gone/cpu.stat"]) { base in
