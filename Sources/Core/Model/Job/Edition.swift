@@ -35,3 +35,11 @@ extension TaskGroup {
     return group
   }
 }
+
+extension Bool {
+  /// How an opt-out stands in a field list, so that the diff of a job that does not use it does not name it.
+  var absentIfFalse: Bool? {
+    get { self ? true : nil }
+    set { self = newValue ?? false }
+  }
+}

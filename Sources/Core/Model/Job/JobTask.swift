@@ -112,7 +112,7 @@ public struct JobTask: Record {
     v.field(30, "Actions", &actions)
     v.field(31, "Schedule", &_schedule)
     v.field(150, "Checkpoint", &_checkpoint, .omitEmpty)
-    v.field(237, "SurvivesOOMKills", &survivesOOMKills, .omitEmpty)
+    v.field(237, "SurvivesOOMKills", &survivesOOMKills.absentIfFalse, .omitEmpty)
   }
 }
 

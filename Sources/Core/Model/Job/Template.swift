@@ -62,7 +62,7 @@ public struct Template: Record {
     v.field(15, "VaultGrace", &vaultGrace)
     v.field(16, "Wait", &_wait)
     v.field(17, "ErrMissingKey", &errMissingKey)
-    v.field(236, "PrintMissingKeys", &printsMissingKeys, .omitEmpty)
+    v.field(236, "PrintMissingKeys", &printsMissingKeys.absentIfFalse, .omitEmpty)
   }
 }
 

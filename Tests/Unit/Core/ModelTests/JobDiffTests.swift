@@ -48,6 +48,22 @@ struct JobDiffTests {
     #expect(ports(job("web", "stats"), job("stats", "web")) == [])
   }
 
+  @Test func anOptOutShowsOnlyWhereItIsUsed() {
+    func added(optingOut: Bool) -> [String] {
+      let changed = Self.job {
+        var template = Template()
+        template.printsMissingKeys = optingOut
+        $0.taskGroups[0].tasks[0].templates = [template]
+        $0.taskGroups[0].tasks[0].survivesOOMKills = optingOut
+      }
+      let task = JobDiff(from: Self.job(), to: changed).taskGroups[0].tasks[0]
+      let fields = task.fields + task.objects.flatMap(\.fields)
+      return fields.map(\.name).filter(["SurvivesOOMKills", "PrintMissingKeys"].contains)
+    }
+    #expect(added(optingOut: true) == ["SurvivesOOMKills", "PrintMissingKeys"])
+    #expect(added(optingOut: false) == [])
+  }
+
   @Test func aNewJobIsAddedWhole() throws {
     let diff = JobDiff(from: nil, to: Self.job())
     #expect(diff.type == .added)
