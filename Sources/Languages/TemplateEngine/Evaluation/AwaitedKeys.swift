@@ -1,10 +1,5 @@
 /// How functions treat the keys that `Template.MissingKey.awaited` waits for.
 enum AwaitedKeys {
-  /// The functions with which a template says what a missing key means. What they return does not wait for the key.
-  static let tests: Set<ByteString> = [
-    "not", "eq", "ne", "sprig_default", "sprig_coalesce", "sprig_empty", "sprig_ternary",
-  ]
-
   /// The functions that take a map and keys.
   private static let lookUps: Set<ByteString> = ["index", "sprig_get"]
 
@@ -18,6 +13,22 @@ enum AwaitedKeys {
       container = element
     }
     return nil
+  }
+
+  /// The key for which the result of a successful call waits. A test of a missing key waits for none, and a choice only for the
+  /// key of the argument that it has chosen.
+  static func lackingKey(ofCallOf name: ByteString, _ arguments: [Interpreter.Outcome]) -> TemplateDependency? {
+    func firstFilled(_ choices: ArraySlice<Interpreter.Outcome>) -> Interpreter.Outcome? {
+      choices.first { !Conversions.isEmpty($0.plain) }
+    }
+
+    switch name {
+    case "not", "eq", "ne", "sprig_empty": return nil
+    case "sprig_default": return (firstFilled(arguments.dropFirst().prefix(1)) ?? arguments.first)?.lackingKey
+    case "sprig_coalesce": return (firstFilled(arguments[...]) ?? arguments.last)?.lackingKey
+    case "sprig_ternary" where arguments.count == 3: return arguments[arguments[2].plain.isTrue ? 0 : 1].lackingKey
+    default: return arguments.compactMap(\.lackingKey).first
+    }
   }
 }
 

@@ -106,13 +106,12 @@ extension Interpreter {
   private mutating func call(
     _ function: TemplateFunction, _ name: ByteString, _ arguments: [Argument], dot: Outcome
   ) throws -> Outcome {
-    var values: [TemplateValue] = []
-    var lackingKey: TemplateDependency?
+    var outcomes: [Outcome] = []
     for (argument, type) in zip(arguments, try function.parameterTypes(forCount: arguments.count)) {
-      let outcome = try value(of: argument, as: type, dot: dot)
-      values.append(outcome.plain)
-      lackingKey = lackingKey ?? outcome.lackingKey
+      outcomes.append(try value(of: argument, as: type, dot: dot))
     }
+    let values = outcomes.map(\.plain)
+    let lackingKey = outcomes.compactMap(\.lackingKey).first
     if rendering.template.missingKey == .awaited, let standIn = AwaitedKeys.standIn(forCallOf: name, values) {
       return standIn
     }
@@ -120,7 +119,7 @@ extension Interpreter {
 
     do {
       let result = try function.run(as: name, values, in: rendering)
-      return AwaitedKeys.tests.contains(name) ? Outcome(result) : .lacking(key: lackingKey, result)
+      return AwaitedKeys.lackingKey(ofCallOf: name, outcomes).map { .lacking(key: $0, result) } ?? Outcome(result)
     } catch {
       // It may take the real value.
       rendering.wait(for: lackingKey)

@@ -77,6 +77,7 @@ import Testing
     "{{.other}}", "{{.other.Value}}", "{{index . `other`}}", "{{.other | toJSON}}", "{{printf `%s:%s` .user .other}}",
     "{{$x := .other}}{{$x}}", "{{.ItemsMap.other}}", "{{.Parent.Items.other}}", "{{or .other .other}}",
     "{{with printf `a%s` .other}}{{.}}{{end}}", "{{.other.Value | parseJSON | toJSON}}",
+    "{{.first | sprig_default .other}}", "{{sprig_coalesce .first .other}}", "{{sprig_ternary .other .first true}}",
   ])
   func aMissingKeyThatIsPrintedIsWaitedFor(_ body: String) throws {
     #expect(try renderAwaitingKeys(body).missing.map(\.description) == [#"variableKey("other")"#])
@@ -87,7 +88,9 @@ import Testing
     ("{{if .other.Value}}x{{end}}{{if not .other}}y{{end}}", "y"), ("{{or .other `d`}}", "d"),
     ("{{.other.Value | sprig_default `d`}}", "d"), ("{{if eq .other.Value `on`}}x{{end}}", ""),
     ("{{if .other.Value | trimSpace}}x{{end}}", ""), ("{{if index . `other`}}x{{end}}{{index . `user`}}", "me"),
-    ("{{(sprig_dict).other}}", "<no value>"),
+    ("{{(sprig_dict).other}}", "<no value>"), ("{{.other | sprig_default ``}}", ""),
+    ("{{.user.Value | sprig_default .other}}", "me"), ("{{sprig_coalesce .other .user.Value}}", "me"),
+    ("{{sprig_ternary .other `d` false}}", "d"),
   ])
   func aMissingKeyCanBeOptional(_ body: String, _ expected: String) throws {
     let result = try renderAwaitingKeys(body)
