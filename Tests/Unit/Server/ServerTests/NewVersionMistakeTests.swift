@@ -22,6 +22,7 @@ import Testing
     ("spread { attribute = \"${node.#}\" }", "", "dc", "datacenter", "nothing called ${node.dc}"),
     ("service { tags = [\"${NOMAD_#}\"] }", "", "JOB", "JOB_ID", "a service uses ${NOMAD_JOB},"),
     ("", "meta { a = \"${NOMAD_#}\" }", "JOB", "JOB_ID", "the task uses ${NOMAD_JOB},"),
+    ("", "env { NOMAD_TOKEN = \"${NOMAD_TOKEN}\" }\nidentity { env = # }", "false", "true", "uses ${NOMAD_TOKEN},"),
   ])
   func aMisleadingSettingIsRefused(group: String, task: String, wrong: String, right: String, says: String) throws {
     func found(_ value: String) throws -> [String] {
@@ -30,6 +31,43 @@ import Testing
     }
     #expect(try found(wrong).joined().contains(says))
     #expect(try found(right) == [])
+  }
+
+  @Test func noTaskInheritsTheAgentsAddress() throws {
+    var job: Job = try Jobfile(task: "env { API = \"${NOMAD_ADDR}\" }").parsed()
+    job.taskGroups[0].tasks[0].driver = "raw_exec"
+    #expect(problems(of: job).joined().contains("API uses ${NOMAD_ADDR},"))
+  }
+
+  @Test(arguments: [("${NOMAD_JOB_NAME}-db", true), ("shop-db", true), ("cache", false)])
+  func anInterpolatedUpstreamMayHaveAnyName(destination: String, isAccepted: Bool) throws {
+    let group = """
+      network { mode = "bridge" }
+      service {
+        name = "web"
+        port = "80"
+        connect {
+          sidecar_service {
+            proxy {
+              upstreams {
+                destination_name = "\(destination)"
+                local_bind_port  = 5432
+              }
+            }
+          }
+        }
+      }
+      """
+    let job: Job = try Jobfile(group: group, task: "env { DB = \"${NOMAD_UPSTREAM_ADDR_shop_db}\" }").parsed()
+    #expect(problems(of: job).joined().contains("never has a value") == !isAccepted)
+  }
+
+  @Test(arguments: ["", "error_on_missing_key = true", "error_on_missing_key = false"])
+  func onlyAWrittenFalsePrintsMissingKeys(line: String) throws {
+    let job: Job = try Jobfile(task: "template {\ndata = \"a\"\ndestination = \"local/a\"\n\(line)\n}").parsed()
+    let template = try #require(job.taskGroups[0].tasks[0].templates.first)
+    #expect(template.printsMissingKeys == line.hasSuffix("false"))
+    #expect(template.errMissingKey == line.hasSuffix("true"))
   }
 
   @Test func aMisleadingContainerOptionIsRefused() throws {

@@ -15,6 +15,8 @@ private struct RuntimeVariables {
 
   /// Without the prefix `NOMAD_`.
   private var names: Set<String> = Self.fixed
+  /// The name of some upstream is interpolated, so only the node knows the names of its variables.
+  private var hasOpenUpstream: Bool = false
 
   init(job: Job) {
     add(meta: job.meta.keys)
@@ -41,6 +43,7 @@ private struct RuntimeVariables {
   }
 
   mutating func add(upstreams: [ConsulUpstream]) {
+    if upstreams.contains(where: { $0.destinationName.contains("${") }) { hasOpenUpstream = true }
     for name in upstreams.flatMap({ [$0.destinationName, JobTask.variableName($0.destinationName)] }) {
       names.formUnion(["IP", "PORT", "ADDR"].map { "UPSTREAM_\($0)_\(name)" })
     }
@@ -57,6 +60,7 @@ private struct RuntimeVariables {
         // Anything but a name is a shell's own expansion, such as ${NOMAD_X:-default}.
         guard !bytes.contains(where: { ":#%/^,+=?[".utf8.contains($0) }) else { continue }
         let name = String(decoding: bytes, as: UTF8.self)
+        if hasOpenUpstream, name.hasPrefix("UPSTREAM_") { continue }
         if !names.contains(name), !names.contains(JobTask.variableName(name)) { found.insert("NOMAD_" + name) }
       }
     }
@@ -84,11 +88,6 @@ extension JobTask {
 }
 
 extension RuntimeVariables {
-  /// Where an agent's environment may say how to reach the API. A `raw_exec` task inherits that environment.
-  private static let ofAgent: Set<String> = [
-    "NOMAD_ADDR", "NOMAD_CACERT", "NOMAD_CAPATH", "NOMAD_CLIENT_CERT", "NOMAD_CLIENT_KEY", "NOMAD_TLS_SERVER_NAME",
-  ]
-
   fileprivate func adding(_ group: TaskGroup) -> RuntimeVariables {
     var variables = self
     variables.add(meta: group.meta.keys)
@@ -115,7 +114,6 @@ extension RuntimeVariables {
     func mayBeDefined(_ name: String) -> Bool {
       JobValidator.defines(task, name) || name.hasPrefix("NOMAD_ENVOY_")
         || (task.config["port_map"] != nil && name.hasPrefix("NOMAD_PORT_"))
-        || (task.driver == "raw_exec" && Self.ofAgent.contains(name))
     }
     return unknown(in: texts).filter { !mayBeDefined($0) }
   }
@@ -142,7 +140,10 @@ extension JobValidator {
 
   private mutating func rejectUndefined(_ variables: RuntimeVariables, in task: JobTask) {
     for (key, value) in task.env.sorted(by: { $0.key < $1.key }) {
-      within("env") { $0.reject(variables.undefined(in: [value], of: task), usedBy: key) }
+      // `NOMAD_TOKEN = "${NOMAD_TOKEN}"` does not give itself a value.
+      var rest = task
+      rest.env[key] = nil
+      within("env") { $0.reject(variables.undefined(in: [value], of: rest), usedBy: key) }
     }
     let words: [String] = Self.configTexts(of: task).filter { !Self.mayBeScript($0) }
     reject(variables.undefined(in: words, of: task), usedBy: "config")
