@@ -13,6 +13,7 @@ import Testing
     let error = #expect(throws: CommandFailure.self) { try parse(#"{"Name": "shop", "Isolaton": "strict"}"#) }
     #expect(error?.description.contains("has no field Isolaton") == true)
     #expect(try parse(#"{"Name": "shop", "Isolation": "strict", "Unknown": null}"#).written.isolation == "strict")
+    #expect(try parse(#"{"Name": "shop", "Hash": "AAAA"}"#).written.name == "shop", "as Nomad's API answers")
   }
 
   private func restricted() throws -> Namespace {

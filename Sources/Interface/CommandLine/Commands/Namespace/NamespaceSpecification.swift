@@ -24,8 +24,8 @@ struct NamespaceSpecification {
       throw CommandFailure("\(name): \(refusal)")
     }
 
-    // A misspelt restriction would leave the namespace open.
-    if let key = SpecificationFile.unknownKeys(of: Namespace.self, in: bytes).first {
+    // A misspelt restriction would leave the namespace open. Nomad's API adds `Hash` to each namespace that it returns.
+    if let key = SpecificationFile.unknownKeys(of: Namespace.self, in: bytes).first(where: { $0 != "Hash" }) {
       throw CommandFailure("\(name): a namespace has no field \(key); correct or remove it")
     }
 
