@@ -80,6 +80,7 @@ import Testing
     }
     #expect(try found("volumes", "local/a:/a:z:ro").joined().contains("third colon"))
     #expect(try found("volumes", "local/a:/a:z,ro") == [])
+    #expect(try found("volumes", "local/a:/a:ro:z") == [], "nothing is lost")
 
     #expect(try found("args", "--data=${NOMAD_ALLOCDIR}").joined().contains("config uses ${NOMAD_ALLOCDIR}"))
     #expect(try found("args", "--data=${NOMAD_ALLOC_DIR}") == [])

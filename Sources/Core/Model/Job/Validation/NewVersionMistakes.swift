@@ -13,6 +13,9 @@ extension Job {
 }
 
 extension JobValidator {
+  /// Labels for SELinux and the default propagation, which ask for nothing.
+  private static let idleVolumeOptions: Set<Substring> = ["z", "Z", "private", "rprivate"]
+
   fileprivate mutating func rejectMisleadingSettings(of group: TaskGroup) {
     if group.preventRescheduleOnLost == true, group.disconnect?.replace == true {
       fail(
@@ -42,7 +45,8 @@ extension JobValidator {
     guard ContainerOptions.drivers.contains(task.driver) else { return }
     for volume in (task.config["volumes"]?.arrayValue ?? []).compactMap(\.stringValue) {
       // "data:/data:z:ro" would be writable.
-      guard volume.split(separator: ":").count > 3 else { continue }
+      let ignored = volume.split(separator: ":").dropFirst(3).flatMap { $0.split(separator: ",") }
+      if ignored.allSatisfy({ Self.idleVolumeOptions.contains($0) }) { continue }
       fail("in volumes, what follows the third colon of \"\(volume)\" would be ignored; separate options with commas")
     }
   }
