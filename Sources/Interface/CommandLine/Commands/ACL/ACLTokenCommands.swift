@@ -50,11 +50,11 @@ let aclTokenCreate = Command(
   var token = ACLToken()
   (token.type, token.global) = ("client", invocation.has("global"))
   token.expirationTTL = try invocation.parsed.duration("ttl") ?? .zero
-  token = try changed(token, by: invocation)
   let accessor: String? = invocation.parsed.value("accessor")
   guard invocation.arguments.count == (accessor == nil ? 0 : 1) else {
     throw UsageError("-accessor and one file with the secret ID, or \"-\" for standard input, go together")
   }
+  token = try changed(token, by: invocation)
   guard let accessor else { return try printToken(try invocation.client.put("/v1/acl/token", body: token), invocation) }
   let secret: String = try LocalFile.text(invocation.arguments[0])
   guard let accessorID = Identifier(accessor), let secretID = Identifier(secret.filter { !$0.isWhitespace }),
