@@ -60,7 +60,8 @@ struct GoldenJobspecTests {
   private func differences(_ expected: JSONValue, _ actual: JSONValue, _ path: String) -> [String] {
     switch (expected, actual) {
     case (.object(let left), .object(let right)):
-      let keys = Set(left.keys).union(right.keys).sorted()
+      // Nomad does not record that a file has spelt out `error_on_missing_key = false`.
+      let keys = Set(left.keys).union(right.keys).subtracting(["PrintMissingKeys"]).sorted()
       return keys.flatMap { differences(left[$0] ?? .null, right[$0] ?? .null, "\(path).\($0)") }
     case (.array(let left), .array(let right)) where left.count == right.count:
       return zip(left, right).enumerated().flatMap { differences($0.element.0, $0.element.1, "\(path)[\($0.offset)]") }
