@@ -194,8 +194,8 @@ actor RegistrySession {
       )
     else { throw ImageError(.temporary, "the token service of \(endpoint.host) returned no token") }
 
-    let stated: Int = json?["expires_in"]?.intValue.map { Int(clamping: $0) } ?? 0
-    let lifetime: Duration = .seconds(stated > 0 ? min(stated, Self.longestTokenSeconds) : Self.usualTokenSeconds)
+    let stated: Int = json?["expires_in"]?.integer(clampedTo: 0...Self.longestTokenSeconds) ?? 0
+    let lifetime: Duration = .seconds(stated > 0 ? stated : Self.usualTokenSeconds)
     // The last quarter is left for requests that are on their way.
     return Authorization(header: "Bearer \(token)", renewal: (request, askedAt + lifetime * 3 / 4))
   }
