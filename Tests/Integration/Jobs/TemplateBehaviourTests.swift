@@ -16,7 +16,7 @@ import Testing
   @Test func oneChangeWritesAllFilesBeforeOneSignalAndOneScript() async throws {
     try await Agent.withShared { _, agent in
       try await agent.succeeds("var", "put", "pair", "v=1")
-      let value = "{{ with nomadVar `pair` }}{{ .v }}{{ .absent }}{{ end }}"
+      let value = "{{ with nomadVar `pair` }}{{ .v }}{{ with .absent }}x{{ end }}{{ end }}"
       let signal = "change_mode = \"signal\"\n splay = \"500ms\""
       let script = """
         change_mode = "script"

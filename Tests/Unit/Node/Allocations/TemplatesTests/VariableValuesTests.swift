@@ -22,7 +22,7 @@ import Testing
     -> TemplateResult
   {
     var template = TemplateEngine.Template("t")
-    template.functions = FunctionSets.consulTemplate
+    template.functions = FunctionSets.ofTasks
     template.missingKey = missingKey
     try template.parse(ByteString(text))
     return template.renderTracking(host: host)
