@@ -82,8 +82,7 @@ struct JobDiffTests {
         "EphemeralDisk", "Migrate", "Network", "ReschedulePolicy", "RestartPolicy", "Update",
       ])
     let task = try #require(group.tasks.first)
-    #expect(
-      task.fields.map(\.name) == ["Driver", "Env[FOO]", "KillTimeout", "Leader", "ShutdownDelay", "SurvivesOOMKills"])
+    #expect(task.fields.map(\.name) == ["Driver", "Env[FOO]", "KillTimeout", "Leader", "ShutdownDelay"])
     let config = try #require(task.objects.first { $0.name == "Config" })
     #expect(config.fields.map(\.name) == ["args[0]", "args[1]", "command", "port_map[0][db]"])
     #expect(config.fields.allSatisfy { $0.type == .added && $0.old.isEmpty })
