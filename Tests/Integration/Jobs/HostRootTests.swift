@@ -188,6 +188,9 @@ import Testing
       #expect(try await output(agent, "narrow", "ls -d /etc/hosts /var/lib /usr", config: narrow) == "/usr\n")
       #expect(try await output(agent, "daemon", "id -u", task: "user = \"daemon\"", config: narrow) == "1\n")
 
+      let parts = "chroot_env = [\"/bin\", \"/lib\", \"/lib64\", \"/usr/local\"]"
+      #expect(try await output(agent, "parts", "ls /usr", config: parts) == "local\n")
+
       try await agent.submit("writer", shellJob("writer", type: "batch", script: "touch /usr/local/new"))
       try await until("the option is named") {
         try await agent.allocations(of: "writer").contains { $0.task.messages.joined().contains("writable_dirs") }

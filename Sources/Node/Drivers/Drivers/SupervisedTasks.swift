@@ -63,16 +63,18 @@ public struct SupervisedTasks: Sendable {
 
   /// - Parameter notes: what users are told beside what the supervisor finds worth telling.
   /// - Parameter volumes: detached mounts for those of the sandbox that are handed over after the secrets.
+  /// - Parameter shown: the paths of the job's `chroot_env`.
   /// - Parameter writable: see `RootLayout.Request`, also for `runtime`.
   func start(
-    _ task: TaskStart, sandbox: Sandbox, notes: [String] = [], volumes: [OpenFile] = [], writable: [String] = [],
+    _ task: TaskStart, sandbox: Sandbox, notes: [String] = [], volumes: [OpenFile] = [], shown: [String] = [],
+    writable: [String] = [],
     runtime: String? = nil
   ) async throws(DriverError) -> TaskHandle {
     let files: [OpenFile] = volumes + (task.streams?.files ?? [])
     defer { withExtendedLifetime(files) {} }
     let allocation: String = task.directories.allocation
     let roots = preparesRoots && sandbox.root?.entries.isEmpty == false ? link.roots : nil
-    let resolved = await roots?.resolvingEntries(of: sandbox)
+    let resolved = await roots?.resolvingEntries(of: sandbox, narrowedTo: shown)
     let silence: [String] = (resolved?.host.silentMounts ?? []).map {
       "The mount \($0) does not answer, and is left out"
     }
@@ -82,6 +84,7 @@ public struct SupervisedTasks: Sendable {
     if task.resources.locksMemory { sandbox.allowLockingMemory(requestedBytes: task.resources.memoryBytes) }
     let limitNotes: [String] = try await sandbox.addKernelLimits(of: task)
     var notes: [String] = try notes + silence + fitted.notes + limitNotes + sandbox.confine(task)
+    notes += resolved?.notes ?? []
     let logs =
       task.logs.disabled || task.streams != nil
       ? nil

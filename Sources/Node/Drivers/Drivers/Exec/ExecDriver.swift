@@ -47,7 +47,9 @@ public struct ExecDriver: SupervisedDriver {
     let task: TaskStart = try await isolation.surveyed(task, config.isolation)
     let sandbox: Sandbox = try sandbox(for: task)
     let notes: [String] = try isolation.notes(of: task, config.isolation)
-    return try await tasks.start(task, sandbox: sandbox, notes: notes, writable: config.isolation.writableDirectories)
+    return try await tasks.start(
+      task, sandbox: sandbox, notes: notes, shown: config.isolation.chroot ?? [],
+      writable: config.isolation.writableDirectories)
   }
 
   /// The sandbox of a task: everything that isolates it, as a value.

@@ -76,10 +76,11 @@ struct IsolatedTasks: Sendable {
     return sandbox
   }
 
-  /// The node's `chroot_env`, as far as the job wants it.
+  /// The node's `chroot_env`, as far as the job wants it. An entry of which it wants parts is whole until `Root.narrow`.
   func entries(for config: IsolationConfig) -> [ChrootEntry] {
-    settings.chroot.filter { config.chroot?.contains(where: $0.target.isWithin) ?? true }
-      .map { ChrootEntry($0.source, $0.target.normalizedPath) }
+    let offered: [ChrootEntry] = settings.chroot.map { ChrootEntry($0.source, $0.target.normalizedPath) }
+    guard let paths = config.chroot else { return offered }
+    return offered.filter { entry in paths.contains { entry.target.isWithin($0) || offered.holder(of: $0) == entry } }
   }
 
   func limits(of task: TaskStart, _ config: IsolationConfig) throws(DriverError) -> CgroupLimits {
@@ -166,7 +167,7 @@ struct IsolatedTasks: Sendable {
   /// What users are told when a task is started.
   func notes(of task: TaskStart, _ config: IsolationConfig) throws(DriverError) -> [String] {
     let unknown: [String] = (config.chroot ?? []).filter { path in
-      !settings.chroot.contains { $0.target.isWithin(path) }
+      !settings.chroot.contains { $0.target.isWithin(path) || path.isWithin($0.target) }
     }
     let offered: String = settings.chroot.map(\.target).joined(separator: ", ")
     return try userIDs(of: task, config).notes

@@ -24,7 +24,7 @@ struct IsolationConfig {
   var oomScoreAdjustment: Int32?
   var userIDs = UserIDs.auto
   var isRootReadOnly = false
-  /// The targets of the node's `chroot_env` that the task gets; nil for all.
+  /// The paths of the node's `chroot_env` that the task gets; nil for all.
   var chroot: [String]?
   /// The directories of which the task gets a private copy.
   var writableDirectories: [String] = []

@@ -81,7 +81,8 @@ public struct JavaDriver: SupervisedDriver {
     let home: String = JavaRuntime.home(ofProgram: sandbox.command.name)
 
     var handle: TaskHandle = try await tasks.start(
-      task, sandbox: sandbox, notes: notes, writable: config.isolation.writableDirectories, runtime: home)
+      task, sandbox: sandbox, notes: notes, shown: config.isolation.chroot.map { $0 + [home] } ?? [],
+      writable: config.isolation.writableDirectories, runtime: home)
     handle.state[Self.homeKey] = home
     return handle
   }
@@ -109,7 +110,8 @@ public struct JavaDriver: SupervisedDriver {
     let isThere = isolation.entries(for: config.isolation).contains { entry in
       entry.source == entry.target && (runtime.home == entry.source || runtime.home.hasPrefix(entry.source + "/"))
     }
-    if !isThere { sandbox.root?.entries.append(ChrootEntry(runtime.home)) }
+    let isWanted: Bool = config.isolation.chroot?.contains(where: runtime.home.isWithin) ?? true
+    if !isThere || !isWanted { sandbox.root?.entries.append(ChrootEntry(runtime.home)) }
     return sandbox
   }
 

@@ -67,7 +67,9 @@ public struct QemuDriver: SupervisedDriver {
       if config.kvm != .unused && hasKVM { sandbox.devices.append(try KVMDevice.node(in: task.directories.layers)) }
       return (sandbox, try isolation.notes(of: task, config.isolation))
     }
-    return try await tasks.start(task, sandbox: sandbox, notes: notes, writable: config.isolation.writableDirectories)
+    return try await tasks.start(
+      task, sandbox: sandbox, notes: notes, shown: config.isolation.chroot ?? [],
+      writable: config.isolation.writableDirectories)
   }
 
   /// Presses the guest's power button. Without `graceful_shutdown`, or if QEMU does not answer, it gets the signal.

@@ -139,7 +139,7 @@ struct RootLayout {
 
   /// Gives the task a private copy of the directory at one of its paths.
   private mutating func makeWritable(_ target: String) {
-    let holder = root.entries.filter { target.isWithin($0.target) }.max { $0.target.count < $1.target.count }
+    let holder = root.entries.holder(of: target)
     let source = holder?.hostPath(of: target)
     if let source, host.silentMounts.contains(where: source.isWithin) { return }
 

@@ -36,15 +36,20 @@ public final class TaskRoots: Sendable {
       copiesEverything: settings.copiesLargeDirectories)
   }
 
-  /// Returns the sandbox without the entries on mounts that do not answer, and with `Root.resolveLinks` applied.
-  func resolvingEntries(of sandbox: Sandbox) async -> (sandbox: Sandbox, host: HostView) {
+  /// Returns the sandbox without the entries on mounts that do not answer, and with `Root.narrow` and
+  /// `Root.resolveLinks` applied.
+  func resolvingEntries(of sandbox: Sandbox, narrowedTo paths: [String]) async -> (
+    sandbox: Sandbox, host: HostView, notes: [String]
+  ) {
     let (mounts, silent) = await MountProbe.shared.look(around: sandbox.root?.entries ?? [])
 
     return await pool.run { [settings] in
       var sandbox = sandbox
       sandbox.root?.entries.removeAll { silent.contains(where: $0.source.isWithin) }
+      let host = HostView(agentDirectories: settings.agentDirectories, mounts: mounts, silentMounts: silent)
+      let notes: [String] = sandbox.root?.narrow(to: paths, on: host) ?? []
       sandbox.root?.resolveLinks()
-      return (sandbox, HostView(agentDirectories: settings.agentDirectories, mounts: mounts, silentMounts: silent))
+      return (sandbox, host, notes)
     }
   }
 

@@ -82,6 +82,29 @@ import Testing
     #expect(DriverConfig.attributes(neededBy: config, driver: "exec").map { Node.featureAttributes[$0] } == ["true"])
   }
 
+  @Test(.enabled(if: isRoot, "needs root"))
+  func aJobNarrowsAnEntryOnlyToWhatItShowsToEveryUser() throws {
+    let modes: [String: UInt32] = ["app": 0o755, "agent": 0o755, "closed": 0o750, "shared": 0o777]
+    for (name, mode) in modes {
+      try folder.write("opt/\(name)/7/version", "7")
+      try FileDescriptor.open(folder.file("opt/\(name)")).setPermissions(mode)
+    }
+    try FileDescriptor.open(folder.file("opt")).setPermissions(0o755)
+    try FileDescriptor.open(folder.file("opt")).makeSymbolicLink("out", to: "../task")
+    let host = HostView(agentDirectories: [folder.file("opt/agent")])
+
+    let other = ChrootEntry(folder.file("task"), "/opt/app/other")
+    var allowed = root([opt, other])
+    #expect(allowed.narrow(to: ["/opt/app", "/opt/app/7", "/opt/app"], on: host).isEmpty)
+    #expect(allowed.entries == [ChrootEntry(folder.file("opt/app"), "/opt/app"), other])
+
+    for path in ["out", "out/local", "agent", "agent/7", "closed/7", "shared/7", "app/7/version", "missing"] {
+      var refused = root([opt])
+      #expect(refused.narrow(to: ["/opt/" + path], on: host).count == 1)
+      #expect(refused.entries.isEmpty)
+    }
+  }
+
   @Test func aSilentMountIsCoveredAndNeverCopied() {
     let layout = layOut(opt, .init(writable: ["/opt/app"]), silent: ["opt/app/7"])
     #expect(layout.entry?.hiddenTargets == ["/opt/app/7"])
