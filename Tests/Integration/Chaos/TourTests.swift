@@ -21,6 +21,7 @@ import Testing
       }
       #expect(output.hasSuffix("the tour's exit status is 0\n"), "\(output)")
       #expect(output.contains("was found after a last move and a restore"), "\(output)")
+      #expect(output.contains("sequel: restore"), "\(output)")
     }
   }
 }

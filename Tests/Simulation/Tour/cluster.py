@@ -1,6 +1,7 @@
 """Three servers and their nodes."""
 
 import contextlib
+import json
 import re
 import subprocess
 import time
@@ -103,6 +104,21 @@ class Cluster:
         # The last attempt lets the failure of a request through, which says more than a timeout.
         if not wait_until(holds, PATIENCE_SECONDS, interval=0.25) and not holds():
             raise TimeoutError(f"waited {PATIENCE_SECONDS} s until {what}")
+
+    def request(self, method: str, path: str, body: bytes | None = None) -> bytes:
+        """Repeats the request until it succeeds, because a busy host can cause an election at any time."""
+        answers: list[bytes] = []
+
+        def is_answered() -> bool:
+            answers.append(API(self.leader().address, PATIENCE_SECONDS).send(method, path, body))
+            return True
+
+        self.require(f"{method} {path} succeeds", is_answered)
+        return answers[0]
+
+    def submit(self, jobspec: str, namespace: str = "default") -> None:
+        job = json.loads(self.request("PUT", "jobs/parse", json.dumps({"JobHCL": jobspec}).encode()))
+        self.request("PUT", "jobs", json.dumps({"Job": job | {"Namespace": namespace}}).encode())
 
     def check_agents(self) -> None:
         for machine in self.servers + self.nodes:

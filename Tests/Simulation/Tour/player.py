@@ -21,6 +21,7 @@ from faults import Faults  # noqa: E402
 from history import History, Record  # noqa: E402
 from machine import AgentPanic  # noqa: E402
 from observer import Observer  # noqa: E402
+from sequel import play_sequel  # noqa: E402
 from terminal import Terminal  # noqa: E402
 from threads import spawn, supervise  # noqa: E402
 from volume import Volume  # noqa: E402
@@ -104,15 +105,15 @@ def judge_exits(terminal: Terminal, history: History, faults: Faults) -> Verdict
     return verdict
 
 
-def judge_volume(cluster: Cluster, observer: Observer, witness: Witness, program: Path) -> None:
-    """Raises if the dynamic volume has lost a write, or if the servers have lost the volume."""
+def judge_volume(cluster: Cluster, observer: Observer, witness: Witness, folder: Path) -> None:
+    """Raises if the dynamic volume has lost a write, or if the servers have lost the volume. Then plays the sequel."""
     moves = observer.volume_moves
     volume = Volume(cluster, witness)
-    is_available = volume.move_and_restore(program)
+    is_available = volume.move_and_restore(folder / "task")
     ending = "was found after a last move and a restore" if is_available else "was unavailable at the end"
     print(f"  the volume changed its node {moves} times in the scenario, {ending}, and has all {volume.check_writes()} writes")
     if is_available:
-        volume.back_up_and_restore()
+        play_sequel(cluster, volume, folder / "results")
 
 
 def main() -> int:
@@ -140,7 +141,7 @@ def main() -> int:
         if verdict == Verdict.KEPT and not cluster.is_nomad:
             cluster.require("the services are restarted", lambda: terminal.restart_services(API(cluster.leader().address, TIMEOUT_SECONDS)))
             verdict = judge_exits(terminal, history, faults)
-            judge_volume(cluster, observer, witness, options.folder / "task")
+            judge_volume(cluster, observer, witness, options.folder)
     except Exception as error:
         history.copy_to(results / history.path.name)
 

@@ -1,7 +1,9 @@
-"""Ends a round with a move of the dynamic volume, restores of the servers and of the volume, and checks that the volume has lost no write."""
+"""Moves, backs up and restores the dynamic volume after the scenario, and checks that it has lost no write."""
 
 import itertools
 import json
+from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 
 from agents import wait_until
@@ -53,6 +55,15 @@ WRITER: str = """
 """
 
 
+@dataclass
+class Backup:
+    """The node that has it, and the volume's writes before it began and after it was listed."""
+
+    node: str
+    at_least: set[str]
+    at_most: set[str]
+
+
 class Volume:
     """Its methods raise if the volume, or a write to it, is lost."""
 
@@ -60,9 +71,12 @@ class Volume:
         self._cluster: Cluster = cluster
         self._witness: Witness = witness
         self._path: str = f"volume/host/{cluster.volume}"
+        self._backup: Backup | None = None
+        # The writes that restores have taken back.
+        self._given_up: set[str] = set()
 
         by_name = {machine.name: machine for machine in cluster.nodes}
-        self._machines: dict[str, Machine] = {node["ID"]: by_name[node["Name"]] for node in json.loads(self._request("GET", "nodes"))}
+        self._machines: dict[str, Machine] = {node["ID"]: by_name[node["Name"]] for node in json.loads(cluster.request("GET", "nodes"))}
 
     def move_and_restore(self, program: Path) -> bool:
         """Restores a snapshot from before a move, so that the servers have to find the volume. Returns False if it is unavailable."""
@@ -72,10 +86,9 @@ class Volume:
             return False
 
         source = self._record()["NodeID"]
-        job = json.loads(self._request("PUT", "jobs/parse", json.dumps({"JobHCL": WRITER.replace("PROGRAM", str(program))}).encode()))
-        self._request("PUT", "jobs", json.dumps({"Job": job}).encode())
+        self._cluster.submit(WRITER.replace("PROGRAM", str(program)))
         self._require_writer(source, other_than=set())
-        snapshot = self._request("GET", "operator/snapshot")
+        snapshot = self._cluster.request("GET", "operator/snapshot")
 
         # A node may be taken for down, or still have a copy from a move that a restore has cut short.
         targets = itertools.cycle(node for node in nodes if node != source)
@@ -83,34 +96,61 @@ class Volume:
         target = self._record()["NodeID"]
         forgotten = self._require_writer(target, other_than=set())
 
-        self._request("PUT", "operator/snapshot", snapshot)
+        self._cluster.request("PUT", "operator/snapshot", snapshot)
         self._cluster.require("the restored servers have found the volume", lambda: self._settled_node() == target)
         self._require_writer(target, other_than=forgotten)
         return True
 
-    def back_up_and_restore(self) -> None:
-        """Restores a backup on the node that has it, as after the loss of the volume's node. Later writes are given up."""
+    def write(self) -> None:
+        """Replaces the writer, which writes when it ends and when it starts."""
         tokens = self._witness.volume_tokens()
-        self._cluster.require("the volume has a backup", self._back_up)
-        holder = self._record()["Backups"][-1]["NodeID"]
-        earlier = self._witness.allocations("writer", self._cluster.nodes.index(self._machines[holder]))
+        node = self._record()["NodeID"]
+        earlier = self._require_writer(node, other_than=set())
+        for allocation in earlier:
+            self._cluster.request("PUT", f"allocation/{allocation}/stop")
+        self._require_writer(node, other_than=earlier)
+        self._cluster.require("the writer has written", lambda: self._witness.volume_tokens() - tokens)
 
-        self._request("PUT", f"volumes/restore?volume=movable&node_id={holder}")
-        self._cluster.require("the volume is restored", lambda: self._settled_node() == holder)
-        self._require_writer(holder, other_than=earlier)
-        if lost := tokens - self._journal(self._machines[holder]):
-            raise RuntimeError(f"the backup lacks the writes {sorted(lost)}: {self._record()}")
+    def back_up(self, meanwhile: Callable[[], None]) -> None:
+        """Begins again until a new backup is listed."""
+        before = self._kept_tokens()
+        known = {backup["ID"] for backup in self._record().get("Backups") or []}
 
-    def _back_up(self) -> bool:
-        """Begins a backup unless there is one. Returns whether it is complete."""
-        record = self._record()
-        if not record.get("Backups") and not record.get("Transfer"):
-            self._api().put(f"{self._path}/backup")
-        return bool(record.get("Backups"))
+        def new_backups() -> list[Record]:
+            record = self._record()
+            found = [backup for backup in record.get("Backups") or [] if backup["ID"] not in known]
+            if not found and not record.get("Transfer"):
+                self._api().put(f"{self._path}/backup")
+            return found
+
+        wait_until(lambda: new_backups() is not None, AVAILABILITY_SECONDS)
+        meanwhile()
+        self._cluster.require("the volume has a new backup", new_backups)
+        self._backup = Backup(new_backups()[-1]["NodeID"], before, self._journal(self._machines[self._record()["NodeID"]]))
+
+    def restore(self, meanwhile: Callable[[], None]) -> None:
+        """Restores the newest backup on the node that has it, as after the loss of the volume's node. Later writes are given up."""
+        backup = self._backup
+        assert backup, "a backup comes first"
+        earlier = self._witness.allocations("writer", self._cluster.nodes.index(self._machines[backup.node]))
+        source = self._machines[self._record()["NodeID"]]
+        later = self._journal(source) - backup.at_most
+
+        self._cluster.request("PUT", f"volumes/restore?volume=movable&node_id={backup.node}")
+        meanwhile()
+        self._cluster.require("the volume is restored", lambda: self._settled_node() == backup.node)
+        self._require_writer(backup.node, other_than=earlier)
+
+        journal = self._journal(self._machines[backup.node])
+        if backup.at_least - journal or later & journal:
+            raise RuntimeError(f"the restored volume lacks {backup.at_least - journal} and has {later & journal}: {self._record()}")
+        # In this order, or a write between the two readings would be given up.
+        tokens = self._witness.volume_tokens()
+        self._given_up = tokens - self._journal(self._machines[backup.node])
 
     def check_writes(self) -> int:
         """Returns how many writes the tasks have reported."""
-        tokens = self._witness.volume_tokens()
+        tokens = self._kept_tokens()
         record = self._record()
 
         # The servers vouch for no copy of an unavailable volume, but one node must still have all of it.
@@ -120,12 +160,15 @@ class Volume:
             raise RuntimeError(f"the volume has lost the writes {sorted(lost)}: {record}")
         return len(tokens)
 
+    def _kept_tokens(self) -> set[str]:
+        return self._witness.volume_tokens() - self._given_up
+
     def _clear(self, nodes: list[str]) -> None:
         """Takes back what the scenario has done to jobs and nodes."""
-        for job in json.loads(self._request("GET", "jobs")):
-            self._request("DELETE", f"job/{job['ID']}?purge=true")
+        for job in json.loads(self._cluster.request("GET", "jobs")):
+            self._cluster.request("DELETE", f"job/{job['ID']}?purge=true")
         for node in nodes:
-            self._request("PUT", f"node/{node}/drain", b'{"DrainSpec": null, "MarkEligible": true}')
+            self._cluster.request("PUT", f"node/{node}/drain", b'{"DrainSpec": null, "MarkEligible": true}')
 
     def _move(self, source: str, target: str) -> bool:
         """Begins a move if the volume rests on its source. Returns whether it rests on another node."""
@@ -149,18 +192,7 @@ class Volume:
         return set(path.read_text().split()) if path.exists() else set()
 
     def _record(self) -> Record:
-        return json.loads(self._request("GET", self._path))
-
-    def _request(self, method: str, path: str, body: bytes | None = None) -> bytes:
-        """Repeats the request until it succeeds, because a busy host can cause an election at any time."""
-        answers: list[bytes] = []
-
-        def is_answered() -> bool:
-            answers.append(self._api().send(method, path, body))
-            return True
-
-        self._cluster.require(f"{method} {path} succeeds", is_answered)
-        return answers[0]
+        return json.loads(self._cluster.request("GET", self._path))
 
     def _api(self) -> API:
         return API(self._cluster.leader().address, TIMEOUT_SECONDS)
