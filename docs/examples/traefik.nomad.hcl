@@ -13,6 +13,11 @@ variable "https_port" {
   default = 443
 }
 
+variable "host_network" {
+  description = "The client's host_network on which the ports are published."
+  default     = "default"
+}
+
 variable "acme_server" {
   description = "The URL of an ACME directory. With it, all routes are HTTPS and HTTP is redirected."
   default     = ""
@@ -65,10 +70,12 @@ job "traefik" {
   group "traefik" {
     network {
       port "http" {
-        static = var.http_port
+        static       = var.http_port
+        host_network = var.host_network
       }
       port "https" {
-        static = var.https_port
+        static       = var.https_port
+        host_network = var.host_network
       }
     }
 
