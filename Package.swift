@@ -220,7 +220,7 @@ let modules: [Target] = [
     "Node/Allocations/Workload",
     [
       "Async", "CLoop", "Codec", "Cron", "Drivers", "FileTrees", "HTTP", "Isolation", "Lifecycle", "Linux", "Log",
-      "Model", "Net", "RegularExpression", "Supervisor",
+      "Model", "Net", "Netlink", "RegularExpression", "Supervisor",
     ]),
   module(
     "Node/Allocations/Templates",

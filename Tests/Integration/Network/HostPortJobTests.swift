@@ -40,4 +40,43 @@ import Testing
       #expect(try await host.fetch(six, from: .remote) == nil)
     }
   }
+
+  @Test func anInstanceIsFaultyWhileItsAddressIsGone() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      let addAddress = "ip address add 10.214.0.1/32 dev floating"
+      try await host.output("ip link add floating up type bridge && \(addAddress)")
+      let agent = try host.agent(clientSettings: "host_network \"floating\" { cidr = \"10.214.0.0/24\" }")
+      try await agent.start()
+      for (job, port) in [("moving", "host_network = \"floating\""), ("steady", "")] {
+        let group = """
+          network {
+            port "http" { \(port) }
+          }
+          service {
+            name     = "web"
+            port     = "http"
+            provider = "nomad"
+          }
+          update { min_healthy_time = "1s" }
+          """
+        try await agent.submit(job, shellJob(job, script: "sleep 600", group: group))
+      }
+      func waitFor(listed: Set<String>, isHealthy: Bool) async throws {
+        try await until("\(listed) are listed") {
+          let jobs = try await agent.get("/v1/service/web").arrayValue?.compactMap { $0["JobID"]?.stringValue }
+          let status = try await agent.get("/v1/job/moving/health")["Status"]?.stringValue
+          return Set(jobs ?? []) == listed && (status == "healthy") == isHealthy
+        }
+      }
+      try await waitFor(listed: ["moving", "steady"], isHealthy: true)
+      let first = try await agent.allocation(of: "moving", being: "running")
+
+      try await host.output("ip address flush dev floating")
+      try await waitFor(listed: ["steady"], isHealthy: false)
+      try await host.output(addAddress)
+      try await waitFor(listed: ["moving", "steady"], isHealthy: true)
+      #expect(try await agent.allocation(of: "moving", being: "running").id == first.id)
+    }
+  }
 }

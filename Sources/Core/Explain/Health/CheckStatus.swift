@@ -61,7 +61,8 @@ extension ReportedCheck {
     // A check without a name is called after its service.
     let subject: String = name == "service: \"\(service)\" check" ? "the check" : "check \"\(name)\""
     let line: String = output.firstLine
-    return "\(subject) of service \"\(service)\" \(verb)" + (line.isEmpty ? "" : ": \(line)")
+    let owner: String = service.isEmpty ? "" : " of service \"\(service)\""
+    return "\(subject)\(owner) \(verb)" + (line.isEmpty ? "" : ": \(line)")
   }
 }
 

@@ -105,8 +105,9 @@ public struct TaskFailure: Sendable, Equatable {
     let silent: ReportedCheck? = checks.first { countingPending && ($0.status == .pending || $0.status == .unknown) }
     return (failing ?? silent).map { check in
       let isUnnamed: Bool = check.name == "service: \"\(check.service)\" check"
+      let owner: String = check.service.isEmpty ? "" : " of service \"\(check.service)\""
       return TaskFailure(
-        "\(isUnnamed ? "the check" : "check \"\(check.name)\"") of service \"\(check.service)\" \(failing == nil ? "has no result" : "fails")",
+        "\(isUnnamed ? "the check" : "check \"\(check.name)\"")\(owner) \(failing == nil ? "has no result" : "fails")",
         task: check.task, output: check.output, source: DeploymentFailure.check)
     }
   }

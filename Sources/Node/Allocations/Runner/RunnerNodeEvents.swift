@@ -20,15 +20,18 @@ extension AllocationRunner {
     handle(.restart(tasks: affected, all: false, reason: "The network is set up again because \(reason)"))
   }
 
-  /// Fails an allocation whose address the node has given up, so that the servers replace it. Its ports are booked on that address,
-  /// and its tasks have it in their environment.
-  package func failIfAddressChanged(on node: Node, present: Set<IPAddress>) {
+  /// An allocation counts as faulty while its host lacks an address at which it is published, and fails if the node has another.
+  package func followAddresses(on node: Node, present: Set<IPAddress>) {
+    if machine.isStopping || isDestroyed { return }
     let nodeAddress = nodeValues["attr.unique.network.ip-address"] ?? ""
-    guard !machine.isStopping, let old = plan.changedAddress(on: node, nodeAddress: nodeAddress, present: present)
-    else {
-      return
-    }
+    let missing = plan.missingAddresses(nodeAddress: nodeAddress, present: present)
 
+    for hook in hooks.allocation { hook.noteMissing(Set(missing.map(\.address)), in: self) }
+    if let replaced = missing.first(where: { $0.isReplaced(on: node) }) { fail(publishedAt: replaced.address) }
+  }
+
+  /// Has the servers replace the allocation. Its ports are booked on the old address, and its tasks have that in their environment.
+  private func fail(publishedAt old: IPAddress) {
     // The other tasks end with it, in their order.
     let mainTasks = machine.order.filter { machine.members[$0]?.stage == .main }
     guard !mainTasks.contains(where: { machine.members[$0]?.machine.killAsked == true }),

@@ -228,7 +228,7 @@ public actor Client {
     return found
   }
 
-  /// Registers again when the host's addresses have changed, and ends the allocations that are published at an old one.
+  /// Registers again when the host's addresses have changed, and tells the allocations which ones it has.
   private func followAddresses() async {
     // Without the list nothing is known to have changed.
     guard let present = await BlockingPool.node.run({ try? Set(EgressGate.nodeAddresses()) }) else { return }
@@ -236,7 +236,7 @@ public actor Client {
     // First, so that no replacement is placed at the old address.
     if let hostAddresses, present != hostAddresses { await refreshNode() }
     hostAddresses = present
-    for runner in runners.values { await runner.failIfAddressChanged(on: registeredNode, present: present) }
+    for runner in runners.values { await runner.followAddresses(on: registeredNode, present: present) }
   }
 
   /// Registers again when the disk has much more or much less room than the servers think.

@@ -10,7 +10,7 @@ struct ServiceFault: Equatable {
     case passing
     /// Its task runs, and a check has no result yet.
     case unproven
-    /// Its task is down, or a check fails.
+    /// Its task is down, a check fails, or the host lacks its address.
     case faulty
     /// Its task is being stopped for a restart that was asked for.
     case restarting

@@ -2,7 +2,7 @@ internal import Async
 package import Codec
 internal import Lifecycle
 package import Model
-internal import Net
+package import Net
 package import Workload
 
 /// Offers the services of the group and its tasks while those run, and runs their checks.
@@ -40,6 +40,8 @@ package final class ServicesHook: AllocationHook {
   private var faults: [String: ServiceFault] = [:]
   /// Wakes the hook when the next fault has lasted.
   private var faultTimer: (deadline: Timestamp, task: Task<Void, Never>)?
+  /// The allocation is published at these, and the host lacks them.
+  private var missingAddresses: Set<IPAddress> = []
 
   private let diagnoses: CheckDiagnoses = .init()
 
@@ -48,7 +50,7 @@ package final class ServicesHook: AllocationHook {
 
   package init(probe: ServiceProbe, consul: NodeConsul) { (self.probe, self.consul) = (probe, consul) }
 
-  package var checksPass: Bool { checks.isPassing }
+  package var checksPass: Bool { checks.isPassing && missingAddresses.isEmpty }
 
   package var state: State {
     get { State(checks: checks.bequest, faultyServices: faults.filter(\.value.isLasting).keys.sorted()) }
@@ -126,12 +128,23 @@ package final class ServicesHook: AllocationHook {
     noteFaults(in: context)
   }
 
+  package func noteMissing(_ addresses: Set<IPAddress>, in context: isolated any HookContext) {
+    if addresses == missingAddresses { return }
+    missingAddresses = addresses
+    noteFaults(in: context)
+    context.reportChecks()
+    context.hookStateChanged()
+  }
+
   package func apply(to results: inout AllocationResults) { results.checks = checks.results }
 
   package func apply(to update: inout AllocationClientUpdate) {
     update.services = offered.map { service in
       var reported = service.offered
       reported.catalog?.checks = service.checks.map(checks.catalogCheck)
+      if let address = missingAddress(of: service) {
+        reported.catalog?.checks.append(CatalogCheck(missing: address, of: service.offered, in: update.id))
+      }
       if let fault = faults[service.faultKey], !service.source.isConsul {
         reported.hasFault = fault.exists
         reported.hasLastingFault = fault.isLasting
@@ -140,6 +153,19 @@ package final class ServicesHook: AllocationHook {
     }
     update.condition.checks += own.flatMap { service in
       service.checks.map { diagnoses.explain(ReportedCheck($0, of: service, checks.finding(of: $0)), of: $0) }
+    }
+    update.condition.checks += addressChecks
+  }
+
+  private func missingAddress(of service: PlannedService) -> IPAddress? {
+    missingAddresses.first { $0 == IPAddress(service.offered.address) }
+  }
+
+  /// A missing address is a failing check of each service at it, or of the allocation itself if none is.
+  private var addressChecks: [ReportedCheck] {
+    missingAddresses.sorted { $0.description < $1.description }.flatMap { address in
+      let affected = own.filter { missingAddress(of: $0) == address }.map(\.offered)
+      return (affected.isEmpty ? [OfferedService()] : affected).map { ReportedCheck(missing: address, of: $0) }
     }
   }
 
@@ -182,6 +208,7 @@ package final class ServicesHook: AllocationHook {
   }
 
   private func condition(of service: PlannedService, _ machine: AllocationMachine) -> ServiceFault.Condition {
+    if missingAddress(of: service) != nil { return .faulty }
     let statuses = service.checks.map { checks.finding(of: $0)?.status ?? .pending }
     if !machine.serves(service.follows) || statuses.contains(.critical) { return .faulty }
     return statuses.contains(.pending) ? .unproven : .passing

@@ -1,6 +1,7 @@
 package import Codec
 package import Drivers
 package import Model
+package import Net
 
 /// One step of setting up an allocation or a task, and of undoing that.
 ///
@@ -42,6 +43,8 @@ package protocol AllocationHook: Hook {
   func prerun(in context: isolated any HookContext) async throws(HookFailure)
   /// A new agent takes over an allocation that has not ended. The agent's start waits for it.
   func restore(in context: isolated any HookContext) async
+  /// Every few seconds: the addresses at which the allocation is published, and which the host lacks.
+  func noteMissing(_ addresses: Set<IPAddress>, in context: isolated any HookContext)
 
   /// A task's process has ended. The task still takes events.
   func taskIsExiting(in context: isolated any HookContext) async
@@ -164,6 +167,7 @@ extension AllocationHook {
   package var tasksOnTrial: Set<String> { [] }
   package func prerun(in context: isolated any HookContext) async throws(HookFailure) {}
   package func restore(in context: isolated any HookContext) async {}
+  package func noteMissing(_ addresses: Set<IPAddress>, in context: isolated any HookContext) {}
   package func apply(to results: inout AllocationResults) {}
   package func taskIsExiting(in context: isolated any HookContext) async {}
   package func postrun(in context: isolated any HookContext) async throws(HookFailure) {}

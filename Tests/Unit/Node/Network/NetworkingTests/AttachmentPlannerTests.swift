@@ -70,6 +70,9 @@ import Testing
     var service = Service()
     service.portLabel = "http"
     let plan = try planner(services: [service]).plan
+    func missing(present: [String]) -> [MissingAddress] {
+      plan.missingAddresses(nodeAddress: "10.1.1.1", present: Set(present.compactMap { IPAddress($0) }))
+    }
     func changed(offered: [String], present: [String]) -> String? {
       var network = NodeNetworkResource()
       network.addresses = offered.map { text in
@@ -81,10 +84,11 @@ import Testing
       var node = Node()
       node.nodeResources = NodeResources()
       node.nodeResources?.nodeNetworks = [network]
-      return plan.changedAddress(on: node, nodeAddress: "10.1.1.1", present: Set(present.compactMap { IPAddress($0) }))?
-        .description
+      return missing(present: present).first { $0.isReplaced(on: node) }?.address.description
     }
 
+    #expect(Set(missing(present: []).map(\.address.description)) == ["10.1.1.1"])
+    #expect(missing(present: ["10.1.1.1"]).isEmpty)
     #expect(changed(offered: ["10.1.1.2"], present: ["10.1.1.2"]) == "10.1.1.1")
     #expect(changed(offered: ["10.1.1.2"], present: ["10.1.1.1", "10.1.1.2"]) == nil)
     #expect(changed(offered: [], present: []) == nil, "it may be late")
