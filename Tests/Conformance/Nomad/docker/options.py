@@ -209,6 +209,7 @@ def job(name: str, case: Case) -> dict[str, Any]:
     group = result["TaskGroups"][0]
     task = group["Tasks"][0]
     task["KillTimeout"] = 30 * 10**9
+    task["SurvivesOOMKills"] = True  # The probe has a child killed for memory. Nomad ignores the field.
     task["Templates"] = [
         {"EmbeddedTmpl": "key", "DestPath": "secrets/key"},
         {"EmbeddedTmpl": "private", "DestPath": "local/private", "Perms": "600", "Uid": 1000, "Gid": 50},
