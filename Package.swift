@@ -222,7 +222,7 @@ let modules: [Target] = [
     "Node/Allocations/Workload",
     [
       "Async", "CLoop", "Codec", "Cron", "Drivers", "FileTrees", "HTTP", "Isolation", "Lifecycle", "Linux", "Log",
-      "Model", "Net", "RegularExpression", "Supervisor",
+      "Model", "Net", "Netlink", "RegularExpression", "Supervisor",
     ]),
   module(
     "Node/Allocations/Templates",
@@ -410,7 +410,7 @@ let testTargets: [Target] = [
 
   tests("Base/AsyncTests", ["Async", "Linux", "Locks"]),
   tests("Base/NetTests", ["Linux", "Net"]),
-  tests("Base/LocalPeersTests", ["Linux", "LocalPeers", "Net"]),
+  tests("Base/LocalPeersTests", ["Linux", "LocalPeers", "Net", "TestKit"]),
   tests("Base/LogTests", ["Log", "TestKit"]),
   tests("Base/TelemetryTests", ["Telemetry"]),
   tests("Base/BaseEncodingTests", ["BaseEncoding"]),
@@ -533,8 +533,8 @@ let testTargets: [Target] = [
   tests(
     "Interface/APITests",
     [
-      "ACL", "API", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Replica", "Server", "State", "TestKit",
-      "Transport",
+      "ACL", "API", "Async", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Replica", "Server", "State",
+      "TestKit", "Transport",
     ]),
   tests(
     "Interface/AgentTests",

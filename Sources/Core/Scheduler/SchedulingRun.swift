@@ -34,6 +34,8 @@ struct SchedulingRun {
   var distinctPlaces: DistinctPlaces?
   /// Allocations that the plan stops, those of other jobs that it preempts included.
   var stopped: Set<Identifier> = []
+  /// Gangs that the plan is expected to stop, so that their capacity costs nothing more.
+  var condemnedGangs: Set<JobKey> = []
   /// The allocations whose update the budget has permitted, but whose replacements have found no node.
   var unplacedUpdates: [StoredAllocation] = []
   /// The allocations whose capacity a replacement that has found no node could take over.

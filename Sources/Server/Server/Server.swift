@@ -123,8 +123,8 @@ public final class Server: Subsystem {
     mesh = MeshEndpoints(base: base, keyring: keyring)
     csi = CSIEndpoints(base: base, keyring: keyring, clients: clients)
     hostVolumes = HostVolumeEndpoints(base: base, clients: clients)
-    volumeMoves = VolumeMoveEndpoints(base: base, clients: clients, dryRuns: dryRuns)
     volumeBackups = VolumeBackupEndpoints(base: base, clients: clients, dryRuns: dryRuns)
+    volumeMoves = VolumeMoveEndpoints(base: base, clients: clients, dryRuns: dryRuns, backups: volumeBackups)
     keys = KeyRotation(base: base, keyring: keyring, variables: variables, identities: identities, mesh: mesh, csi: csi)
     replication = Replication(base: base, regions: regions, acl: acl)
     snapshots = SnapshotEndpoints(base: base, disk: base.core.disk, keyring: keyring, variables: variables)
@@ -180,6 +180,7 @@ public final class Server: Subsystem {
       if let gate = configuration.gate {
         work.append(Task { await CAKeeper(base: base, keyring: keyring, regions: regions, gate: gate).run() })
       }
+      if let watch = configuration.serverNameWatch { work.append(Task { await watch.run(on: self) }) }
     }
   }
 

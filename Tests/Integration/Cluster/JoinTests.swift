@@ -139,13 +139,16 @@ import Testing
       try await worker.join(token)
       try await first.waitForNodes(machines)
 
-      let pass = try #require(JoinToken(try Files.readText(worker.dataFolder + "/client/join-token")))
+      // The node is ready a moment before its client has stored the pass.
+      let pass: JoinToken = try await eventually("the pass replaces the token") {
+        JoinToken(try Files.readText(worker.dataFolder + "/client/join-token")).flatMap { $0.role == .pass ? $0 : nil }
+      }
       try await first.succeeds("operator", "api", "-X", "POST", "/v1/node/\(pass.fields.id)/purge")
       try await worker.waitForLog("it was purged")
 
       try await first.succeeds("setup", "revoke", "\(try #require(JoinToken(token)).fields.id)")
       let refused = try await worker.setup("join", token)
-      #expect(refused.code == 1 && refused.output.contains("was revoked"), "\(refused.output)")
+      #expect(refused.code == 1 && refused.errors.contains("was revoked"), "\(refused)")
 
       try await worker.join(try #require(try await first.setup("token", "-client").joinTokens.first))
       try await first.waitForNodes(machines)
@@ -221,6 +224,46 @@ import Testing
       try stranger.configure(client(of: first))
       try await stranger.start()
       try await stranger.waitForLog("serai setup token -client")
+    }
+  }
+
+  /// The `tls` blocks lack `verify_server_hostname`.
+  @Test func aClientsCertificateIsNoServersOnceNoServerNeedsThat() async throws {
+    try await withMachines(3) { scratch, machines in
+      let (first, second, impostor) = (machines[0], machines[1], machines[2])
+      try await first.succeeds("tls", "ca", "create")
+      for kind in ["server", "client"] { try await first.succeeds("tls", "cert", "create", "-\(kind)") }
+      func start(_ machine: JoiningMachine, withCertificateOf kind: String, expect: Int = 2) async throws {
+        try machine.configure(
+          """
+          \(server(expect: expect, joining: first))
+          tls {
+            rpc       = true
+            ca_file   = "\(scratch.folder)/nomad-agent-ca.pem"
+            cert_file = "\(scratch.folder)/global-\(kind)-nomad.pem"
+            key_file  = "\(scratch.folder)/global-\(kind)-nomad-key.pem"
+          }
+          """)
+        try await machine.start()
+      }
+      let checksNames = "no other certificate can act as one"
+
+      try await start(first, withCertificateOf: "server")
+      try await start(second, withCertificateOf: "client")
+      try await first.waitForVoters(2)
+      try await first.start()
+      try await first.waitForVoters(2)
+      #expect(!first.log.contains(checksNames))
+
+      try await start(second, withCertificateOf: "server")
+      for machine in [first, second] { try await machine.waitForLog(checksNames) }
+
+      // The check outlasts a restart, although the pool now has a server without the name.
+      try await start(impostor, withCertificateOf: "client", expect: 0)
+      try await first.start()
+      try await until("the leader refuses it") { (first.log + second.log).contains("claims to be a server") }
+      try await first.waitForVoters(2)
+      #expect(try await !first.succeeds("operator", "raft", "list-peers").contains(impostor.name))
     }
   }
 

@@ -20,9 +20,9 @@ extension SchedulingRun {
     }
 
     if job.isAllAtOnce {
-      placeAllAtOnce(orders, random: &random)
+      sparingVictims { $0.placeAllAtOnce(orders, random: &random) }
     } else {
-      for order in orders { place(order, random: &random) }
+      sparingVictims { run in for order in orders { run.place(order, random: &random) } }
     }
   }
 
@@ -206,7 +206,7 @@ extension SchedulingRun {
         if preemption == nil {
           preemption = PreemptionRanking(
             NodePreemption(
-              requirement: requirement, state: state, priority: priority, own: present),
+              requirement: requirement, state: state, priority: priority, own: present, condemnedGangs: condemnedGangs),
             ranking: ranking, use: use, stopped: ending)
         }
         chosen = preemption?.choose(
