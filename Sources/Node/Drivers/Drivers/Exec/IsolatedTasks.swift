@@ -24,7 +24,9 @@ struct IsolatedTasks: Sendable {
       taskDirectory: task.directories.task, layersDirectory: task.directories.layers, entries: entries(for: config))
     sandbox.isRootReadOnly = config.isRootReadOnly
     sandbox.user = try user(of: task)
-    sandbox.directoryAccount = task.directoryAccount
+    // A narrowed root may lack the /etc/passwd that defines the user.
+    let needsAccount: Bool = config.chroot != nil && !Self.namesNobody(task.user)
+    sandbox.directoryAccount = needsAccount ? task.hostAccount : task.directoryAccount
     sandbox.userNamespace = try userIDs(of: task, config).range
     let writesLogs = sandbox.userNamespace != nil || !mayActAsRoot(task, config)
     // A mount of its own, so that it cannot be renamed. Its sticky bit and the owner of the supervisor's files protect
@@ -74,10 +76,11 @@ struct IsolatedTasks: Sendable {
     return sandbox
   }
 
-  /// The node's `chroot_env`, as far as the job wants it.
+  /// The node's `chroot_env`, as far as the job wants it. An entry of which it wants parts is whole until `Root.narrow`.
   func entries(for config: IsolationConfig) -> [ChrootEntry] {
-    settings.chroot.filter { config.chroot?.contains(where: $0.target.isWithin) ?? true }
-      .map { ChrootEntry($0.source, $0.target.normalizedPath) }
+    let offered: [ChrootEntry] = settings.chroot.map { ChrootEntry($0.source, $0.target.normalizedPath) }
+    guard let paths = config.chroot else { return offered }
+    return offered.filter { entry in paths.contains { entry.target.isWithin($0) || offered.holder(of: $0) == entry } }
   }
 
   func limits(of task: TaskStart, _ config: IsolationConfig) throws(DriverError) -> CgroupLimits {
@@ -164,7 +167,7 @@ struct IsolatedTasks: Sendable {
   /// What users are told when a task is started.
   func notes(of task: TaskStart, _ config: IsolationConfig) throws(DriverError) -> [String] {
     let unknown: [String] = (config.chroot ?? []).filter { path in
-      !settings.chroot.contains { $0.target.isWithin(path) }
+      !settings.chroot.contains { $0.target.isWithin(path) || path.isWithin($0.target) }
     }
     let offered: String = settings.chroot.map(\.target).joined(separator: ", ")
     return try userIDs(of: task, config).notes
