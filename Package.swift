@@ -447,7 +447,10 @@ let testTargets: [Target] = [
   tests("Core/ModelTests", ["Codec", "Model", "TestKit"]),
   tests(
     "Core/SchedulerTests",
-    ["Codec", "Explain", "Model", "PlanValidation", "Scheduler", "State", "TestJobfiles", "TestKit", "TestOracles"]),
+    [
+      "Codec", "Explain", "Model", "PlanValidation", "Reconciler", "Scheduler", "State", "TestJobfiles", "TestKit",
+      "TestOracles",
+    ]),
 
   tests("Server/ClusterTrustTests", ["ClusterTrust", "Codec", "TestKit", "Transport"]),
   tests("Server/MembershipTests", ["Codec", "Gossip", "Linux", "Log", "Membership", "Model", "TestKit", "Transport"]),
