@@ -256,6 +256,7 @@ REASONS: dict[str, list[str]] = {
         "PUT /v1/agent/(join|force-leave)", "server (join|force-leave)", r"\w+ /v1/operator/raft/(peer|transfer-leadership)",
         "operator raft (remove-peer|transfer-leadership)", "(PUT /v1/operator/|operator )rebalance", "(PUT /v1/nodes/|node )end-hold",
         "(PUT .*/|job )recover-disk", r"\w+ /v1/volume/host/:id/(move|recover)", "volume (move|recover)",
+        "PUT /v1/volume/host/:id/backup", r"\w+ /v1/volumes/(backups|backup/:id|restore)", "volume (backup|backups|restore)",
     ],
     "it needs a stopped server": ["operator raft (info|logs|migrate-backend|recover|state)"],
     "it needs a cluster with TLS or a gossip key": [
