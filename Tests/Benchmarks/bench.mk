@@ -85,6 +85,11 @@ bench.acl.run = Tests/Benchmarks/acl.py $(BENCH_PROGRAMS)
 bench.logs.about = the index of log times, and searches by time in logs of up to 1 GB
 bench.logs.run = Tests/Benchmarks/logs.py $(BENCH_PROGRAMS)
 
+PACKAGES.backups := $(PACKAGES.agents) postgresql
+bench.backups.about = the freeze of a backup and the time of a restore, with PostgreSQL at 2 GB under pgbench
+bench.backups.needs = packages-backups $(BENCH_RELEASE)
+bench.backups.run = Tests/Benchmarks/backups.py $(BENCH_PROGRAMS)
+
 bench.sweep.about = a sweep of 10,000 rows until all are accepted
 bench.sweep.run = Tests/Benchmarks/sweep.py $(BENCH_PROGRAMS)
 

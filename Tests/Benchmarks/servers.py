@@ -28,7 +28,7 @@ class Cluster:
         self.servers: list[Agent] = []
         self.started: list[Agent] = []
 
-    def start(self, role: str, settings: str) -> Agent:
+    def start(self, role: str, settings: str, log_level: str = "WARN") -> Agent:
         """Starts a `server` or a `client` with more in its block, and does not wait for it."""
         number = len(self.started)
         folder, port = self.folder / str(number), 5000 + 10 * number
@@ -38,7 +38,7 @@ class Cluster:
         (folder / "agent.hcl").write_text(f"""
             name      = "{role}-{number}"
             data_dir  = "{folder}/data"
-            log_level = "WARN"
+            log_level = "{log_level}"
             ports {{
               http = {port}
               rpc  = {port + 1}
