@@ -8,6 +8,7 @@ from api import API, FAILURES, Refusal
 from cluster import Cluster, set_value
 from history import GROUPS, History, Milliseconds, Record
 from observer import Observer
+from restores import Restores
 from terminal import Terminal
 from witness import Witness
 
@@ -16,7 +17,7 @@ TIMEOUT_SECONDS: int = 60
 # A command waits for an election, but not for the end of an outage.
 LEADER_WAIT: Milliseconds = 3_000
 # A node answers these, which may take long or never happen.
-NODE_COMMANDS: set[str] = {"restartAllocation", "collectOnNode"}
+NODE_COMMANDS: set[str] = {"restartAllocation", "collectOnNode", "backUpVolume", "restoreVolume"}
 # Jobs with lifecycle hooks have this line. Nomad has the hooks, but prepares no updates.
 STRICT_PREPARATION: str = 'prepare = "strict"\n'
 
@@ -60,6 +61,7 @@ class Commands:
         self._witness: Witness = witness
         self._jobs: dict[int, Record] = jobs
         self._snapshot: bytes | None = None
+        self.restores: Restores = Restores(cluster, history, witness)
 
     def play(self, step: Record) -> None:
         wait = step["Time"] + LEADER_WAIT - self._history.now()
@@ -118,6 +120,10 @@ class Commands:
                 return self._prepare_for_allocation(api, step)
             case "drain" | "makeEligible" | "makeIneligible" | "collectOnNode" | "moveVolume":
                 return self._prepare_for_node(api, step)
+            case "backUpVolume":
+                return lambda: self.restores.back_up(api)
+            case "restoreVolume":
+                return lambda: self.restores.restore(api, step)
             case "setValue":
                 return lambda: set_value(api, step["Amount"])
             case "rebalance":

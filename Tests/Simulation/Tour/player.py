@@ -105,10 +105,10 @@ def judge_exits(terminal: Terminal, history: History, faults: Faults) -> Verdict
     return verdict
 
 
-def judge_volume(cluster: Cluster, observer: Observer, witness: Witness, folder: Path) -> None:
+def judge_volume(cluster: Cluster, observer: Observer, witness: Witness, given_up: set[str], folder: Path) -> None:
     """Raises if the dynamic volume has lost a write, or if the servers have lost the volume. Then plays the sequel."""
     moves = observer.volume_moves
-    volume = Volume(cluster, witness)
+    volume = Volume(cluster, witness, given_up)
     is_available = volume.move_and_restore(folder / "task")
     ending = "was found after a last move and a restore" if is_available else "was unavailable at the end"
     print(f"  the volume changed its node {moves} times in the scenario, {ending}, and has all {volume.check_writes()} writes")
@@ -135,13 +135,15 @@ def main() -> int:
     try:
         terminal = Terminal(options.programs / "serai", options.folder, history)
         faults = Faults(cluster, history, observer, witness)
-        play(scenario["Steps"], history, Commands(cluster, history, observer, witness, jobs, terminal), faults)
+        commands = Commands(cluster, history, observer, witness, jobs, terminal)
+        play(scenario["Steps"], history, commands, faults)
+        commands.restores.finish()
         verdict = judge(options.programs / "serai-sim", cluster, history, observer)
 
         if verdict == Verdict.KEPT and not cluster.is_nomad:
             cluster.require("the services are restarted", lambda: terminal.restart_services(API(cluster.leader().address, TIMEOUT_SECONDS)))
             verdict = judge_exits(terminal, history, faults)
-            judge_volume(cluster, observer, witness, options.folder)
+            judge_volume(cluster, observer, witness, commands.restores.given_up(), options.folder)
     except Exception as error:
         history.copy_to(results / history.path.name)
 

@@ -1,4 +1,4 @@
-"""Draws and plays what scenarios lack: backups, restores and private services. It follows the scenario, whose checker knows none of them."""
+"""Draws and plays what scenarios lack: restores on another node, and private services. The scenario's checker knows neither."""
 
 import random
 import time

@@ -33,7 +33,7 @@ OPERATION_SECONDS: int = 45
 # Nomad lacks these features, except clockStep: Go reads the clock without libc, and so without libfaketime.
 NOT_ON_NOMAD: list[str] = ["gang", "dependency", "maxRunning", "timeLimit", "quota", "shutdown", "clockStep",
                            "overlap", "resize", "rebalance", "jobRestart", "requiredDisk", "leaderGroup", "checkpoint", "sweep",
-                           "volumeMove"]
+                           "volumeMove", "backup"]
 # The nodes have no GPUs and no registry, and only the simulator has the other features.
 NOT_PLAYED: list[str] = ["device", "container", "scarceMemory", "scarceDisk", "memoryResize", "spread", "pool", "namespace",
                          "secondBadNode", "untidyStart"]

@@ -57,8 +57,9 @@ WRITER: str = """
 
 @dataclass
 class Backup:
-    """The node that has it, and the volume's writes before it began and after it was listed."""
+    """Its ID, the node that has it, and the volume's writes before it began and after it was listed."""
 
+    id: str
     node: str
     at_least: set[str]
     at_most: set[str]
@@ -67,13 +68,13 @@ class Backup:
 class Volume:
     """Its methods raise if the volume, or a write to it, is lost."""
 
-    def __init__(self, cluster: Cluster, witness: Witness) -> None:
+    def __init__(self, cluster: Cluster, witness: Witness, given_up: set[str]) -> None:
         self._cluster: Cluster = cluster
         self._witness: Witness = witness
         self._path: str = f"volume/host/{cluster.volume}"
         self._backup: Backup | None = None
         # The writes that restores have taken back.
-        self._given_up: set[str] = set()
+        self._given_up: set[str] = given_up
 
         by_name = {machine.name: machine for machine in cluster.nodes}
         self._machines: dict[str, Machine] = {node["ID"]: by_name[node["Name"]] for node in json.loads(cluster.request("GET", "nodes"))}
@@ -114,29 +115,31 @@ class Volume:
     def back_up(self, meanwhile: Callable[[], None]) -> None:
         """Begins again until a new backup is listed."""
         before = self._kept_tokens()
-        known = {backup["ID"] for backup in self._record().get("Backups") or []}
+        # After a move or a restore the servers begin a backup of their own, which may be older.
+        begun: set[str] = set()
 
         def new_backups() -> list[Record]:
             record = self._record()
-            found = [backup for backup in record.get("Backups") or [] if backup["ID"] not in known]
+            found = [backup for backup in record.get("Backups") or [] if backup["ID"] in begun]
             if not found and not record.get("Transfer"):
-                self._api().put(f"{self._path}/backup")
+                begun.add(self._api().put(f"{self._path}/backup")["Volume"]["Transfer"]["ID"])
             return found
 
-        wait_until(lambda: new_backups() is not None, AVAILABILITY_SECONDS)
+        wait_until(lambda: bool(new_backups() or begun), AVAILABILITY_SECONDS)
         meanwhile()
         self._cluster.require("the volume has a new backup", new_backups)
-        self._backup = Backup(new_backups()[-1]["NodeID"], before, self._journal(self._machines[self._record()["NodeID"]]))
+        made = new_backups()[-1]
+        self._backup = Backup(made["ID"], made["NodeID"], before, self._journal(self._machines[self._record()["NodeID"]]))
 
     def restore(self, meanwhile: Callable[[], None]) -> None:
-        """Restores the newest backup on the node that has it, as after the loss of the volume's node. Later writes are given up."""
+        """Restores the last backup on the node that has it, as after the loss of the volume's node. Later writes are given up."""
         backup = self._backup
         assert backup, "a backup comes first"
         earlier = self._witness.allocations("writer", self._cluster.nodes.index(self._machines[backup.node]))
         source = self._machines[self._record()["NodeID"]]
         later = self._journal(source) - backup.at_most
 
-        self._cluster.request("PUT", f"volumes/restore?volume=movable&node_id={backup.node}")
+        self._cluster.request("PUT", f"volumes/restore?volume=movable&backup_id={backup.id}&node_id={backup.node}")
         meanwhile()
         self._cluster.require("the volume is restored", lambda: self._settled_node() == backup.node)
         self._require_writer(backup.node, other_than=earlier)

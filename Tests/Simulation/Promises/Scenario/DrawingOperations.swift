@@ -70,7 +70,7 @@ extension ScenarioGenerator {
       .migratingDisk, .gang, .timeLimit, .lifecycle, .staticPort, .slowStop, .preemption, .shortHistory, .join,
       .severalGroups, .infeasibleGroup, .hostVolume, .device, .container, .overlap, .resize, .rebalance, .jobRestart,
       .requiredDisk, .leaderGroup, .checkpoint, .deviceFailure, .sweep, .portSwap, .scarceMemory, .scarceDisk,
-      .memoryResize, .spread, .pool, .namespace, .volumeMove, .secondBadNode, .untidyStart:
+      .memoryResize, .spread, .pool, .namespace, .volumeMove, .secondBadNode, .untidyStart, .backup:
       break
     }
   }

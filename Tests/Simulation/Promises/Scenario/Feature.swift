@@ -40,6 +40,9 @@ package enum Feature: String, ClosedText {
   // Something has gone wrong before the operations begin.
   case untidyStart
 
+  // Backups and restores of the dynamic volume.
+  case backup
+
   static let jobTypes: [Feature] = [.service, .system, .batch, .sysbatch]
   /// These are added to a finished scenario, so that a seed has the same commands and faults with and without them.
   static let ofSecondPass: [Feature] = [.severalGroups, .infeasibleGroup, .hostVolume, .device, .container]
@@ -50,5 +53,5 @@ package enum Feature: String, ClosedText {
     .scarceMemory, .scarceDisk, .memoryResize, .spread, .pool, .namespace, .volumeMove, .secondBadNode,
   ]
   static let ofLaterPasses: [Feature] =
-    ofSecondPass + ofThirdPass + [.requiredDisk] + ofFourthPass + ofFifthPass + ofSixthPass + [.untidyStart]
+    ofSecondPass + ofThirdPass + [.requiredDisk] + ofFourthPass + ofFifthPass + ofSixthPass + [.untidyStart, .backup]
 }

@@ -33,6 +33,8 @@ package struct ClusterShape: Record {
   package var disk: Int = 20_000
   /// MB that the dynamic volume takes. With 0 the nodes are like those of release 0.4, on which no volume or kept disk is booked.
   package var volumeSize: Int = 0
+  /// Whether the simulated nodes can make backups.
+  package var hasBackups: Bool = false
   /// The nodes of the pool `other`.
   package var poolNodes: [Int] = []
   /// The nodes that have the host volume.
@@ -75,6 +77,7 @@ package struct ClusterShape: Record {
     v.field(13, "DiskMB", &disk)
     v.field(14, "PoolNodes", &poolNodes)
     v.field(20, "VolumeMB", &volumeSize)
+    v.field(290, "HasBackups", &hasBackups)
   }
 
   /// It shares the quota with `default`.
@@ -145,6 +148,8 @@ package enum Action: String, ClosedText {
   case crashOnNode, failChecksOnNode, failDownloadsOnNode
   /// Moves the dynamic host volume to `node`.
   case moveVolume
+  /// A history also has a `stopAllocation` for each user of the volume that a restore stops.
+  case backUpVolume, restoreVolume
   /// Commands that a job's reason can name.
   case promoteTemplates, forceReschedule, purgeNode, cancelMove
   /// Until its end, the GPU number `amount` of `node` has a fatal error.

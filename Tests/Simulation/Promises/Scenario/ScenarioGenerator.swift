@@ -102,6 +102,7 @@ extension Scenario {
   private static let fourthPassSalt: UInt64 = 172 << 32
   private static let fifthPassSalt: UInt64 = 173 << 32
   private static let sixthPassSalt: UInt64 = 174 << 32
+  private static let backupPassSalt: UInt64 = 290 << 32
 
   /// - Parameters:
   ///   - duration: for how long operations begin.
@@ -143,7 +144,11 @@ extension Scenario {
 
     sixthPass.scenario = fifthPass.scenario
     sixthPass.drawLimits(duration: end, without: excluded)
-    self = sixthPass.scenario
+
+    var backupPass: ScenarioGenerator = .init(seed: seed ^ Self.backupPassSalt)
+    backupPass.scenario = sixthPass.scenario
+    backupPass.drawBackups(duration: end, without: excluded)
+    self = backupPass.scenario
   }
 }
 

@@ -8,7 +8,7 @@ import State
 /// Stands in for the servers' mover of dynamic host volumes, around the real `DryRun.begin`, `VolumeMoveStep` and
 /// `HandOverTrail`. The scenario's one volume begins on node 0.
 extension CombinedWorkload {
-  private static let volumeID: Identifier = .init(random: 1, 1)
+  static let volumeID: Identifier = .init(random: 1, 1)
   private static let phaseTime: Milliseconds = 700
 
   func createVolume() {
@@ -63,8 +63,17 @@ extension CombinedWorkload {
     if isAtRest { return }
     after(Self.phaseTime) { self.advanceVolumeMoves() }
 
-    guard let stored = committed.hostVolumes[Self.volumeID]?.value, stored.move != nil || committed.isMissing(stored)
-    else { return }
+    guard let stored = committed.hostVolumes[Self.volumeID]?.value else { return }
+    let isDue = committed.isBackupDue(stored, at: committed.time) && committed.backupNode(for: stored) != nil
+    if stored.transfer != nil || isDue {
+      return propose { state, _ in
+        guard state.hostVolumes[stored.id]?.value == stored else { return nil }
+        guard let transfer = stored.transfer else { return backUpVolume(state).map(LogEntry.hostVolumeChange) }
+        return end(transfer, of: stored, state).map(LogEntry.hostVolumeChange)
+      }
+    }
+
+    guard stored.move != nil || committed.isMissing(stored) else { return }
     simulator.note("volume: \(stored.move.map { "\($0.phase)" } ?? "missing")")
     propose { state, _ in
       guard state.hostVolumes[stored.id]?.value == stored else { return nil }
@@ -129,5 +138,5 @@ extension CombinedWorkload {
     return change
   }
 
-  private func worker(_ id: Identifier) -> Worker? { workers.first { $0.id == id } }
+  func worker(_ id: Identifier) -> Worker? { workers.first { $0.id == id } }
 }

@@ -92,6 +92,8 @@ extension CombinedWorkload {
     case .forceReschedule: return commands.forceReschedule(step.job)
     case .purgeNode: return commands.purge(node)
     case .moveVolume: return moveVolume(to: node)
+    case .backUpVolume: return backUpVolume(commands.state).map(LogEntry.hostVolumeChange)
+    case .restoreVolume: return restoreVolume(for: step, commands.state).map(LogEntry.hostVolumeChange)
     case .failDeployment: return commands.failDeployment(of: step.job)
     case .drain: return commands.drain(node, deadline: .milliseconds(Int64(step.amount)))
     case .makeIneligible: return commands.setEligible(node, false)

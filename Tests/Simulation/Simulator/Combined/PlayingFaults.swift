@@ -16,7 +16,7 @@ extension CombinedWorkload {
     case .submit, .scale, .stop, .purge, .dispatch, .sweep, .promote, .failDeployment, .drain, .makeIneligible,
       .makeEligible,
       .rebalance, .collectOnServers, .saveSnapshot, .restoreSnapshot, .moveVolume, .promoteTemplates, .forceReschedule,
-      .purgeNode, .cancelMove:
+      .purgeNode, .cancelMove, .backUpVolume, .restoreVolume:
       return command(step)
     case .stopAllocation, .moveAllocation, .restartAllocation, .crashTask, .failCheck:
       guard let process = target(of: step) else { return }

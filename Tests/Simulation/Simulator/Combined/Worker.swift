@@ -51,6 +51,7 @@ final class Worker {
     node.attributes["driver.raw_exec"] = "1"
     node.attributes["nomad.service_discovery"] = "true"
     node.attributes["plugins.host_volume.mkdir.version"] = "1"
+    if cluster.hasBackups { node.attributes[BackupManifest.attribute] = "true" }
     if cluster.volumeSize > 0 { DiskPolicy(.measurement, enforcesAll: false).describe(&node) }
 
     if cluster.containerNodes.contains(number) {
