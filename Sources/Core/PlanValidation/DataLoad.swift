@@ -10,7 +10,7 @@ struct DataLoad {
   private(set) var inherited: Int = 0
 
   init(on node: Node, for plan: PlanResult, _ state: StateReader) {
-    guard let policy = DiskPolicy(of: node) else { return }
+    guard DiskPolicy(of: node) != nil else { return }
 
     let position = plan.nodes.firstIndex(of: node.id)
     let placedIndexes = Set(plan.placements.filter { $0.node == position }.map(\.nameIndex))
@@ -23,10 +23,6 @@ struct DataLoad {
       }
     }
 
-    guard DiskPolicy.separateVolumeSpaceMB(of: node) == nil else { return }
-    let listed = Set(node.hostVolumes.values.map(\.id))
-    for volume in state.incomingVolumes(of: node.id) where !listed.contains(volume.id.description) {
-      taken += policy.spaceMB(of: volume)
-    }
+    if DiskPolicy.separateVolumeSpaceMB(of: node) == nil { taken += state.bookedVolumeMB(on: node) }
   }
 }

@@ -3,15 +3,18 @@ package import Model
 
 /// What a volume counts for on the node that is about to get it. `DiskPolicy` has the rule.
 extension DynamicHostVolume {
-  /// The node on which it is being created, or to which it is moving.
-  var destination: Identifier? { move?.target ?? (state == Self.pending ? nodeID : nil) }
+  /// The node on which it is being created, or to which it is being moved, backed up or restored.
+  var destination: Identifier? { move?.target ?? (state == Self.pending ? nodeID : bookedTransfer?.target) }
+
+  /// A move ends a backup, and takes over the booking at once.
+  fileprivate var bookedTransfer: VolumeTransfer? { transfer.flatMap { move == nil && $0.sizeMB > 0 ? $0 : nil } }
 }
 
 extension StateReader {
-  /// Whether any volume is being created or moved.
+  /// Whether any volume is being created or copied to a node.
   package var hasIncomingVolumes: Bool { !hostVolumesByDestination.isEmpty }
 
-  /// Returns the volumes that are being created on a node or moved to it.
+  /// Returns the volumes that are being created on a node or copied to it.
   package func incomingVolumes(of node: Identifier) -> [DynamicHostVolume] {
     hostVolumesByDestination[node]?.compactMap { hostVolumes[$0.key]?.value } ?? []
   }
@@ -26,10 +29,16 @@ extension StateReader {
     return Int(usable) - holders.reduce(0) { $0 + Int($1.demand.disk) } - bookedVolumeMB(on: node)
   }
 
-  fileprivate func bookedVolumeMB(on node: Node) -> Int {
-    let unlisted = incomingVolumes(of: node.id).filter { node.hostVolumes[$0.name]?.id != $0.id.description }
-    guard !unlisted.isEmpty, let policy = DiskPolicy(of: node) else { return 0 }
-    return unlisted.reduce(0) { $0 + policy.spaceMB(of: $1) }
+  /// Returns the MB that are booked on a node for incoming volumes, backups and restores.
+  package func bookedVolumeMB(on node: Node) -> Int {
+    let incoming = incomingVolumes(of: node.id)
+    guard !incoming.isEmpty, let policy = DiskPolicy(of: node) else { return 0 }
+
+    return incoming.reduce(0) { sum, volume in
+      if let transfer = volume.bookedTransfer { return sum + Int(UInt32(clamping: transfer.sizeMB)) }
+      let isListed = node.hostVolumes[volume.name]?.id == volume.id.description
+      return isListed ? sum : sum + policy.spaceMB(of: volume)
+    }
   }
 }
 

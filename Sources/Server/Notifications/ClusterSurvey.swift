@@ -104,7 +104,7 @@ struct ClusterSurvey {
   // MARK: volumes
 
   private func observeBackups(of volume: DynamicHostVolume) -> Observation? {
-    guard volume.backup != nil else { return nil }
+    guard volume.usesBackups else { return nil }
 
     let isLate = volume.isBackupLate(at: now)
     let last = volume.newestBackup.map { "the last is from \($0.time)" } ?? "it has none outside its own node"

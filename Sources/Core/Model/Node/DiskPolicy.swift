@@ -5,6 +5,8 @@
 /// its free space, less its headroom, plus what is in use of those bookings. Everything else, such as images and the volumes that
 /// it lists, therefore lowers its offer. One registration ends a volume's booking and lowers the offer.
 ///
+/// A backup or a restore is booked while it is in progress. What it has written so far may count twice for that time.
+///
 /// A stored node may have no policy until it registers again. Overhead and kept disks are then not booked on it.
 package struct DiskPolicy: Equatable, Sendable {
   /// What holds a disk to its size.

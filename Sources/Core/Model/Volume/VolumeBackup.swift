@@ -99,6 +99,9 @@ public struct VolumeBackup: Record {
 
 /// A backup or a restore in progress. It is in the volume's record, so a new leader carries on with it.
 public struct VolumeTransfer: Record {
+  /// Begins the volume's `transferProblem` after a restore. The problem of the next backup can follow a good restore at once.
+  public static let restoreFailure: String = "the restore has failed"
+
   /// Also the id of the backup that it makes, which for a restore is that of the replaced data.
   public var id: Identifier = .none
   /// When it began.
@@ -111,6 +114,8 @@ public struct VolumeTransfer: Record {
   public var restoring: VolumeBackup?
   /// The index of the servers' last restore when it began. A snapshot must not bring a transfer back.
   public var restoredAt: UInt64 = 0
+  /// The disk space that is booked for it on `target`.
+  public var sizeMB: Int = 0
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -123,6 +128,7 @@ public struct VolumeTransfer: Record {
     v.field(4, "Bucket", &bucket)
     v.field(5, "Restoring", &restoring)
     v.field(6, "RestoredAt", &restoredAt, .binaryOnly)
+    v.field(290, "SizeMB", &sizeMB, .omitEmpty)
   }
 }
 
@@ -182,9 +188,10 @@ extension DynamicHostVolume {
     now - (newestBackup?.time ?? Timestamp(nanoseconds: createTime))
   }
 
-  /// Whether two backups in a row have been missed.
+  /// Whether two backups in a row have been missed, or a move or a restore has put the volume beside all its backups.
   public func isBackupLate(at now: Timestamp) -> Bool {
-    backup.map { backupAge(at: now) > $0.every + $0.every } ?? false
+    if newestBackup == nil, backups.contains(where: { !$0.isReplacedData }) { return true }
+    return backup.map { backupAge(at: now) > $0.every + $0.every } ?? false
   }
 
   package var usesBackups: Bool { backup != nil || transfer != nil || !backups.isEmpty || !transferProblem.isEmpty }

@@ -41,9 +41,12 @@ extension DryRun {
     let withOldCopy = Set(volumes.flatMap(reader.nodes(offering:)))
     if !withOldCopy.isSuperset(of: nodes) { nodes.removeAll(where: withOldCopy.contains) }
 
-    // A volume goes to the node of its backups only if no other fits, since it has to be backed up elsewhere first.
-    let holders = volumes.compactMap(\.newestBackup?.nodeID).filter { !request.avoidedNodes.contains($0) }
-    let avoided = holders.filter { !$0.isNone } + request.avoidedNodes
+    // A volume joins a backup only if no other node fits, and its newest backup last. Earlier nodes are avoided less.
+    let backups = volumes.flatMap(\.backups).filter { !$0.isReplacedData && !$0.nodeID.isNone }
+    var avoided = request.avoidedNodes
+    for backup in backups.sorted(by: { $0.time > $1.time }) where !avoided.contains(backup.nodeID) {
+      avoided.insert(backup.nodeID, at: 0)
+    }
 
     // Jobs that do not run may exclude each other, so they get their way only if one node suits all.
     let essential = Self.essential(among: users)

@@ -9,21 +9,24 @@ extension StateReader {
     node(id).map { $0.value.status == .ready && $0.value.attributes[BackupManifest.attribute] == "true" } ?? false
   }
 
-  /// Whether the volume's `backup` block asks for a backup now.
+  /// Whether the volume's `backup` block asks for a backup now, or the last backup lies on the volume's own node.
   package func isBackupDue(_ volume: DynamicHostVolume, at now: Timestamp) -> Bool {
-    guard let policy = volume.backup, volume.transfer == nil, volume.move == nil,
-      shown(volume).state == DynamicHostVolume.ready
-    else { return false }
+    guard volume.transfer == nil, volume.move == nil, shown(volume).state == DynamicHostVolume.ready else {
+      return false
+    }
+
+    // A move or a restore must not undo a backup, even one that was made by hand.
+    let last = volume.backups.last { !$0.isReplacedData }
+    if last?.nodeID == volume.nodeID { return true }
+    guard let policy = volume.backup else { return false }
 
     // A new volume waits, so that no empty backup hides those of a lost volume of its name.
-    guard let last = volume.backups.last(where: { !$0.isReplacedData }) else {
-      return volume.backupAge(at: now) >= policy.every
-    }
+    guard let last else { return volume.backupAge(at: now) >= policy.every }
     if now - last.time >= policy.every || last.bucket != policy.bucket { return true }
 
-    // The backup's node may have got the volume, or be lost or retired.
-    return last.nodeID == volume.nodeID
-      || last.bucket.isEmpty && !isOpenToBackups(last.nodeID) && backupNode(for: volume).map(isOpenToBackups) == true
+    // Any node is better than a lost one, but only an eligible node is better than a retired one.
+    guard last.bucket.isEmpty, !isOpenToBackups(last.nodeID), let next = backupNode(for: volume) else { return false }
+    return !servesBackups(last.nodeID) || isOpenToBackups(next)
   }
 
   /// The node that makes a volume's next backup; nil if none can.
@@ -33,7 +36,6 @@ extension StateReader {
 
     // The node of the last backup needs only the changes. Another needs room for its working copy and for a backup.
     let last = volume.newestBackup
-    let neededMB = 2 * Int(max(last?.sizeBytes ?? 0, 0) >> 20)
     let pool = node(volume.nodeID)?.value.nodePool
     var best: (id: Identifier, rank: [Int])?
 
@@ -43,8 +45,9 @@ extension StateReader {
 
       let freeMB = freeVolumeSpaceMB(on: record.value) ?? 0
       let isHolder = id == last?.nodeID
+      let hasSpace = isHolder || freeMB >= volume.backupSpaceMB(of: last?.sizeBytes ?? 0, on: id)
       let isWorking = isHolder && volume.transferProblem.isEmpty
-      let rank = [isOpenToBackups(id), isHolder || freeMB >= neededMB, isWorking].map { $0 ? 1 : 0 } + [freeMB]
+      let rank = [isOpenToBackups(id), hasSpace, isWorking].map { $0 ? 1 : 0 } + [freeMB]
       if best?.rank.lexicographicallyPrecedes(rank) ?? true { best = (id, rank) }
     }
     return best?.id
@@ -68,6 +71,12 @@ extension StateReader {
 }
 
 extension DynamicHostVolume {
+  /// The most MB that a backup of this many bytes adds to a node. The first there also needs a working copy.
+  package func backupSpaceMB(of bytes: Int64, on node: Identifier) -> Int {
+    let copies = newestBackup?.nodeID == node ? 1 : 2
+    return copies * (Int(max(bytes, 0) >> 20) + 1)
+  }
+
   /// The backups beyond `keep`.
   package var surplusBackups: [VolumeBackup] {
     backup.map { policy in backups.filter { !$0.isReplacedData }.dropLast(policy.keep) } ?? []
@@ -89,6 +98,8 @@ extension HostVolumeChange {
     assert(transfer.restoring != nil)
     self.init(volume, entering: nil)
     self.volume?.transfer = transfer
+    let bytes = volume.geometry.map { Int64(clamping: $0.imageBytes) } ?? transfer.restoring?.sizeBytes ?? 0
+    self.volume?.transfer?.sizeMB = Int(max(bytes, 0) >> 20) + 1
     self.volume?.state = DynamicHostVolume.unavailable
 
     // This includes allocations on a node that is cut off, which must not go on when it returns.

@@ -42,6 +42,7 @@ public struct VolumeBackupEndpoints: Subsystem {
   public func backUp(_ id: Identifier, namespace: String, except excluded: Identifier = .none)
     async throws(ServerError) -> DynamicHostVolume
   {
+    let bytes = await expectedBytes(of: try HostVolumeEndpoints.hostVolume(id, namespace, in: reader))
     let transferID = Identifier.random()
     let applied = try await core.propose { [now, region = configuration.region] state throws(ServerError) in
       var volume = try HostVolumeEndpoints.hostVolume(id, namespace, in: state)
@@ -60,11 +61,19 @@ public struct VolumeBackupEndpoints: Subsystem {
         try state.requireQuota(for: grown, region: region)
       }
 
-      volume.transfer = VolumeTransfer(transferID, of: volume, on: target, at: now, state)
-      volume.transfer?.bucket = volume.backup?.bucket ?? ""
+      var transfer = VolumeTransfer(transferID, of: volume, on: target, at: now, state)
+      transfer.bucket = volume.backup?.bucket ?? ""
+      if transfer.bucket.isEmpty { transfer.sizeMB = volume.backupSpaceMB(of: bytes, on: target) }
+      volume.transfer = transfer
       return .hostVolumeChange(HostVolumeChange(volume, entering: nil))
     }
     return try HostVolumeEndpoints.hostVolume(id, namespace, in: applied.reader)
+  }
+
+  /// A backup does not wait for a slow measurement, since its node stops the copy before the disk is full.
+  private func expectedBytes(of volume: DynamicHostVolume) async -> Int64 {
+    if let last = volume.backups.last { return last.sizeBytes }
+    return await clients.copy(volume.id, on: volume.nodeID, measuring: true).usedBytes ?? volume.capacityBytes
   }
 
   static let noNode: ServerError = .init(

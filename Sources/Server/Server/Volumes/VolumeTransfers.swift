@@ -37,14 +37,15 @@ extension VolumeBackupEndpoints {
           if reader.isBackupDue(volume, at: now) { await beginDueBackup(of: volume) }
         }
         known = Set(volumes.compactMap(\.transfer?.id))
-        await waitForChange(since: mark, for: volumes.contains { $0.backup != nil } ? .seconds(1) : .hours(1))
+        await waitForChange(since: mark, for: volumes.isEmpty ? .hours(1) : .seconds(1))
       }
     }
   }
 
   private func beginDueBackup(of volume: DynamicHostVolume) async {
-    let pause = min(Self.pauseAfterFailure, volume.backup?.every ?? .zero)
-    guard volume.transferProblem.isEmpty || now - Timestamp(nanoseconds: volume.modifyTime) >= pause else { return }
+    let pause = min(Self.pauseAfterFailure, volume.backup?.every ?? Self.pauseAfterFailure)
+    let hasFailed = !["", Self.noNode.message].contains(volume.transferProblem)
+    if hasFailed, now - Timestamp(nanoseconds: volume.modifyTime) < pause { return }
 
     // The next round tries again if one of these entries fails.
     let problem = Self.noNode.message
@@ -64,7 +65,7 @@ extension VolumeBackupEndpoints {
         try await takeStep(of: transfer, volume)
       } catch {
         let cause = (error as? RPCError)?.message ?? "\(error)"
-        let problem = "the \(isRestore ? "restore" : "backup") has failed: \(cause)"
+        let problem = "\(isRestore ? VolumeTransfer.restoreFailure : "the backup has failed"): \(cause)"
         logger.warn("a step of a host volume's backup or restore failed", ["volume_id": "\(id)", "error": cause])
 
         let attempts = isRestore ? Self.restoreAttempts : Self.backupAttempts

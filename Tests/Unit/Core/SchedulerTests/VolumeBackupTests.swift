@@ -59,6 +59,59 @@ import Testing
     #expect(site.reader.backupNode(for: volume) == nil)
   }
 
+  @Test(arguments: [false, true]) mutating func aVolumeBesideAllItsBackupsIsLateAndDue(hasBlock: Bool) {
+    if !hasBlock { volume.backup = nil }
+    addBackup(on: 1, minute: 0)
+    #expect(!isDue(minute: 1) && !volume.isBackupLate(at: start + .minutes(1)))
+
+    volume.backups[0].nodeID = volume.nodeID
+    #expect(isDue(minute: 1) && volume.isBackupLate(at: start + .minutes(1)))
+
+    addBackup(on: 1, minute: 1)
+    #expect(!isDue(minute: 2) && !volume.isBackupLate(at: start + .minutes(2)))
+  }
+
+  @Test(arguments: [1, 2, 3]) mutating func aMovePrefersANodeWithoutAnyBackup(empty: Int) throws {
+    let site = try VolumeSite(nodes: 4)
+    volume.id = try site.create("data")
+    volume.nodeID = site.nodes[0]
+    volume.hostPath = "/volumes/\(volume.id)"
+    for node in 1...3 where node != empty {
+      addBackup(on: 0, minute: Int64(node))
+      volume.backups[volume.backups.count - 1].nodeID = site.nodes[node]
+    }
+    try site.cluster.apply(.hostVolumeChange(HostVolumeChange(volume, entering: nil)))
+
+    #expect(try site.begin(volume.id).target == site.nodes[empty])
+  }
+
+  @Test mutating func aCopyInFlightIsBookedOnItsNode() throws {
+    func freeMB() -> [Int?] {
+      site.nodes.map { id in site.reader.node(id).flatMap { site.reader.freeVolumeSpaceMB(on: $0.value) } }
+    }
+
+    var transfer = VolumeTransfer()
+    transfer.target = site.nodes[1]
+    transfer.sizeMB = volume.backupSpaceMB(of: (100 << 20) - 1, on: transfer.target)
+    volume.transfer = transfer
+    try site.cluster.apply(.hostVolumeChange(HostVolumeChange(volume, entering: nil)))
+    #expect(freeMB() == [4000, 3800, 4000])
+
+    // The volume's own node lists it, and needs the space all the same.
+    addBackup(on: 1, minute: 0)
+    volume.backups[0].sizeBytes = (100 << 20) - 1
+    transfer.target = site.nodes[0]
+    transfer.restoring = volume.backups[0]
+    let state = site.reader
+    let restore = HostVolumeChange(restoring: volume, by: transfer, state, random: &site.cluster.random)
+    try site.cluster.apply(.hostVolumeChange(restore))
+    #expect(freeMB() == [3900, 4000, 4000])
+
+    volume.transfer = nil
+    try site.cluster.apply(.hostVolumeChange(HostVolumeChange(volume, entering: nil)))
+    #expect(freeMB() == [4000, 4000, 4000])
+  }
+
   @Test mutating func onlyTheOldestBackupsGoAndReplacedDataStays() {
     addBackup(on: 0, minute: 0, isReplacedData: true)
     for minute: Int64 in 1...3 { addBackup(on: 1, minute: minute) }

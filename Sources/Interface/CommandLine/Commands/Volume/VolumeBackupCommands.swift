@@ -103,7 +103,7 @@ let volumeRestore: Command = .init(
   if invocation.has("detach") { return 0 }
 
   let volume = try invocation.waitForTransfer(of: begun)
-  guard volume.transferProblem.isEmpty else {
+  if volume.transferProblem.hasPrefix(VolumeTransfer.restoreFailure) {
     throw CommandFailure("Volume \"\(volume.name)\": \(volume.transferProblem)")
   }
 
@@ -167,7 +167,8 @@ extension DynamicHostVolume {
     if let backup { rows.append(("Backups", "every \(backup.every) to \(backup.to), keeping \(backup.keep)")) }
 
     let isLate = isBackupLate(at: Timestamp(nanoseconds: Clock.realtimeNanoseconds))
-    rows.append(("Last Backup", (newestBackup.map { "\($0.age), \($0.place)" } ?? "none") + (isLate ? " (late)" : "")))
+    let last = newestBackup.map { "\($0.age), \($0.place)" } ?? (backups.isEmpty ? "none" : "none on another node")
+    rows.append(("Last Backup", last + (isLate ? " (late)" : "")))
 
     if let transfer {
       let work = transfer.restoring.map { "restoring the backup of \($0.shownTime)" } ?? "making a backup"

@@ -70,8 +70,9 @@ const pluginLink = (id: string): Content => <a href={encoded`/ui/storage/plugins
 
 /** Only a backup that would survive the loss of the volume's node counts. */
 function lastBackup(volume: HostVolume): string {
-  const last = (volume.Backups ?? []).filter((backup) => !backup.ReplacedData && backup.NodeID !== volume.NodeID).pop();
-  return last ? relative(epoch(last.Time)) : volume.Backup ? "none yet" : "";
+  const backups = (volume.Backups ?? []).filter((backup) => !backup.ReplacedData);
+  const last = backups.filter((backup) => backup.NodeID !== volume.NodeID).pop();
+  return last ? relative(epoch(last.Time)) : backups.length > 0 ? "late: none on another node" : volume.Backup ? "none yet" : "";
 }
 
 function users(allocations: List<AllocationStub> | undefined): Content {
