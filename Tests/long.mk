@@ -126,8 +126,8 @@ FAR_SECONDS ?= 300
 long.far.about = a client behind 150 ms of delay each way and 1 % loss, for FAR_SECONDS
 long.far.run = SERAI_FAR_SECONDS=$(FAR_SECONDS) $(RUN_TESTS) FarClientTests
 
-long.volume-moves.about = move PostgreSQL under load, with kills and power cuts at each step, and with 2 GB
-long.volume-moves.run = SERAI_VOLUMES_LONG=1 $(RUN_TESTS) VolumeMoveTests
+long.volume-moves.about = move PostgreSQL under load, with kills and power cuts at each step, and with 2 GB; the same kills in backups and restores
+long.volume-moves.run = SERAI_VOLUMES_LONG=1 $(RUN_TESTS) 'VolumeMoveTests|VolumeBackupTests'
 
 long.mesh.about = the mesh without Consul, also renewals, outages, gateways and a native service
 long.mesh.needs = integration-tests peers

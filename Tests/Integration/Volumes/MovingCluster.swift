@@ -55,6 +55,22 @@ struct MovingCluster {
     try await until("the move is \(phase)") { try await volume()["Move"]?["Phase"]?.stringValue == phase }
   }
 
+  /// Runs a command, and returns as soon as an agent logs `moment`; at once if that is empty.
+  func run(_ command: String, until moment: String) async throws {
+    let logs = try (["server"] + clients.map(\.label)).map { name in
+      let file = OpenFile(try .open("\(scratch.folder)/\(name).log"))
+      return (file: file, start: Int64(try file.descriptor.status().size))
+    }
+    try await Operator(agent: server).expect(command)
+
+    try await until(moment, every: .milliseconds(2)) {
+      try logs.contains { log in
+        strstr(String(decoding: try log.file.descriptor.read(upTo: 1 << 20, at: log.start), as: UTF8.self), moment)
+          != nil
+      }
+    }
+  }
+
   /// Waits for the end of a move, and checks that one copy is left.
   /// - Returns: the node that has it.
   func settle() async throws -> Int {

@@ -1,11 +1,12 @@
 import Codec
+import Glibc
 import HTTP
 import Linux
 import TestKit
 import Testing
 
 /// `volume backup`, `volume backups` and `volume restore`.
-@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(15))) struct VolumeBackupTests {
+@Suite(.enabled(if: isRoot, needsRoot), .timeLimit(.minutes(30))) struct VolumeBackupTests {
   private static let open: String = "parameters { mode = \"0777\" }\n"
 
   /// At any one moment `z` is as long as `a`, or one byte shorter.
@@ -19,44 +20,94 @@ import Testing
 
   private func size(_ path: String) -> Int { (try? Int(FileStatus.of(path).size)) ?? 0 }
 
+  private enum Party: CaseIterable { case leader, volumeNode, backupNode }
+
+  /// Each moment is what an agent logs then. The empty one is the answer to the command.
+  private typealias Kill = (moment: String, victim: Party)
+
+  private static let isLong: Bool = getenv("SERAI_VOLUMES_LONG") != nil
+  private static let killsInBackups: [Kill] =
+    isLong
+    ? allKills(at: ["", "final=false", "freezing a volume's writers", "final=true", "stored a backup"])
+    : [("freezing a volume's writers", .volumeNode), ("final=true", .backupNode), ("stored a backup", .leader)]
+  private static let killsInRestores: [Kill] =
+    isLong
+    ? allKills(at: ["", "kept the replaced data", "final=true", "restored a host volume"])
+    : [("kept the replaced data", .volumeNode)]
+
+  private static func allKills(at moments: [String]) -> [Kill] {
+    moments.flatMap { moment in Party.allCases.map { (moment, $0) } }
+  }
+
+  /// Returns when the transfer has ended and both nodes answer again.
+  private func run(_ command: String, with kill: Kill, in cluster: MovingCluster) async throws {
+    let victim = kill.victim == .leader ? cluster.server : cluster.clients[kill.victim == .volumeNode ? 0 : 1]
+    try await cluster.run(command, until: kill.moment)
+    try await victim.kill()
+    try await victim.start()
+
+    try await until("the transfer ends after \(kill)", within: 120) {
+      guard let volume = try? await cluster.volume(), volume["Transfer"] == nil else { return false }
+      if volume["TransferProblem"]?.stringValue?.hasPrefix("the restore has failed") == true {
+        _ = try await Operator(agent: cluster.server).shell(command)
+        return false
+      }
+
+      let copies = try? await cluster.server.get("/v1/volume/host/\(cluster.id)/copies")["Copies"]?.arrayValue
+      let isListed = (try? await backups(cluster.server))?.contains { $0["NodeID"]?.stringValue == cluster.nodes[1] }
+      return volume["State"] == "ready" && copies?.first?["Condition"] == "complete" && isListed == true
+    }
+  }
+
+  /// `make test-long NAME=volume-moves` kills each party at each step.
   @Test func everyListedBackupHasItsMomentWhoeverIsKilled() async throws {
     try await Scratch.with { scratch in
-      let cluster = try await MovingCluster(scratch, volume: Self.open + "backup { keep = 9 }")
+      let keep = Self.killsInBackups.count
+      let cluster = try await MovingCluster(scratch, volume: Self.open + "backup { keep = \(keep) }")
+      let user = Operator(agent: cluster.server)
       let path = cluster.path(on: 0)
+      let shelves = cluster.clients.map { "\($0.dataFolder)/host_volumes/private/.backups/\(cluster.id)" }
       try await scratch.shell("head -c 40M /dev/urandom >\(path)/table")
       try await cluster.server.submit("writer", Self.writer)
       try await until("the job writes") { size(path + "/z") > 0 }
 
       var written: [String: Int] = [:]
-      for victim in [nil, cluster.server] + cluster.clients {
-        let before = size(path + "/z")
-        let begun = try await cluster.server.request(.put, "/v1/volume/host/\(cluster.id)/backup").json
-        written[try #require(begun["Volume"]?["Transfer"]?["ID"]?.stringValue)] = before
-        try await victim?.kill()
-        try await victim?.start()
-
-        try await until("the backup ends, and the nodes are back") {
-          let volume = try? await cluster.volume()
-          let copies = try? await cluster.server.get("/v1/volume/host/\(cluster.id)/copies")["Copies"]?.arrayValue
-          return volume?["State"] == "ready" && volume?["Transfer"] == nil && copies?.first?["Condition"] == "complete"
+      func noteNewBackups(after before: Int) async throws {
+        for id in try await backups(cluster.server).compactMap({ $0["ID"]?.stringValue }) where written[id] == nil {
+          written[id] = before
         }
-        try await until("the job is not frozen") { size(path + "/z") > before }
       }
 
-      // The nodes may still be connecting, so one more backup shows that both are there.
-      try await until("a backup succeeds") { try await cluster.server.serai("volume", "backup", "data").code == 0 }
-      let listed = try await backups(cluster.server).compactMap { $0["ID"]?.stringValue }
-      written = written.filter { listed.contains($0.key) }
-      try #require(!written.isEmpty && listed.count >= 2)
+      // The last kills then meet the deletion of these.
+      for _ in 0..<(Self.isLong ? Party.allCases.count : 1) { try await user.expect("serai volume backup data") }
+      try await noteNewBackups(after: 1)
 
-      let shelf = "\(cluster.clients[1].dataFolder)/host_volumes/private/.backups/\(cluster.id)"
-      #expect(try Set(listed.map { try FileStatus.of("\(shelf)/\($0)/table").inode }).count == 1)
+      for kill in Self.killsInBackups {
+        let before = size(path + "/z")
+        try await run("serai volume backup -detach data", with: kill, in: cluster)
+        try await noteNewBackups(after: before)
+
+        let afterwards = size(path + "/z")
+        try await until("the job is not frozen") { size(path + "/z") > afterwards }
+      }
+
+      let listed = try await backups(cluster.server).compactMap { $0["ID"]?.stringValue }
+      try #require(listed.count >= 2)
+      #expect(try Set(listed.map { try FileStatus.of("\(shelves[1])/\($0)/table").inode }).count == 1)
 
       try await cluster.server.succeeds("job", "stop", "writer")
-      for (id, before) in written {
-        try await cluster.server.succeeds("volume", "restore", "-at", id, "data")
-        #expect(size(path + "/z") >= before && (0...1).contains(size(path + "/a") - size(path + "/z")))
-        #expect(size(path + "/table") == 40 << 20)
+      for round in 0..<max(listed.count, Self.killsInRestores.count) {
+        let id = listed[round % listed.count]
+        try await scratch.shell(": >\(path)/z; echo \(round) >\(path)/note")
+        if round < Self.killsInRestores.count {
+          try await run("serai volume restore -detach -at \(id) data", with: Self.killsInRestores[round], in: cluster)
+        } else {
+          try await user.expect("serai volume restore -at \(id) data")
+        }
+
+        #expect(size(path + "/z") >= written[id] ?? .max && (0...1).contains(size(path + "/a") - size(path + "/z")))
+        #expect(size(path + "/table") == 40 << 20 && !Files.exists(path + "/note"))
+        try await user.expect("grep -qx \(round) \(shelves[0])/*/note")
       }
     }
   }
@@ -72,8 +123,9 @@ import Testing
       for text in ["first", "second"] { try await user.expect("echo \(text) >\(old)/rows; serai volume backup data") }
       #expect(try await backups(cluster.server).count == 1)
 
-      try await user.expect(
-        "echo third >\(old)/rows; serai volume restore data >&2; cat \(old)/rows", prints: "second\n")
+      // The restore patches the old data, which has a file too many.
+      try await user.expect("echo third >\(old)/rows; touch \(old)/later; serai volume restore data")
+      try await user.expect("ls \(old); cat \(old)/rows", prints: "rows\nsecond\n")
       let replaced = try #require(try await backups(cluster.server).last?["ID"]?.stringValue)
       try await user.expect("serai volume restore -at \(replaced) data >&2; cat \(old)/rows", prints: "third\n")
 
@@ -88,7 +140,19 @@ import Testing
         let last = try await backups(cluster.server).last
         return last?["NodeID"]?.stringValue == cluster.nodes[0] && last?["ReplacedData"] == false
       }
-      try await user.expect("ls \(old); cat \(old)/rows", prints: "rows\nthird\n")
+      try await user.expect("ls \(old); cat \(old)/rows", prints: "later\nrows\nthird\n")
+    }
+  }
+
+  @Test func aVolumeThatJoinsItsBackupIsBackedUpAtOnce() async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await MovingCluster(scratch)
+      try await cluster.server.succeeds("volume", "backup", "data")
+      try await cluster.server.succeeds("volume", "move", "data")
+
+      try await until("the other node has a backup too") {
+        try await backups(cluster.server).map { $0["NodeID"]?.stringValue } == [cluster.nodes[1], cluster.nodes[0]]
+      }
     }
   }
 
@@ -103,7 +167,6 @@ import Testing
         try await cluster.server.get("/v1/nodes").arrayValue?.count { $0["Status"] == "ready" } == 3
       }
 
-      // Without a backup block, nothing makes a backup after the move.
       try await cluster.server.succeeds("volume", "move", "-node", cluster.nodes[1], "data")
       let holder = try #require(try await backups(cluster.server).last?["NodeID"]?.stringValue)
       #expect(!cluster.nodes.contains(holder))

@@ -36,7 +36,7 @@ import Testing
 
       for (moment, fault) in Self.faults {
         let source = try await cluster.settle()
-        try await move(in: cluster, until: moment)
+        try await cluster.run("serai volume move -detach data", until: moment)
 
         let node = [.killSource, .cutSource].contains(fault) ? source : 1 - source
         let victim = fault == .killServer ? cluster.server : cluster.clients[node]
@@ -50,21 +50,6 @@ import Testing
         let hasMoved = try await cluster.settle() != source
         try await database.expectNoLoss("after \(fault) at \(moment)")
         if Self.isLong { print("\(fault) at \(moment): \(hasMoved ? "moved" : "undone")") }
-      }
-    }
-  }
-
-  private func move(in cluster: MovingCluster, until moment: String) async throws {
-    let logs = try (["server"] + cluster.clients.map(\.label)).map { name in
-      let file = OpenFile(try .open("\(cluster.scratch.folder)/\(name).log"))
-      return (file: file, start: Int64(try file.descriptor.status().size))
-    }
-    try await cluster.server.succeeds("volume", "move", "-detach", "data")
-
-    try await until(moment, every: .milliseconds(2)) {
-      try logs.contains { log in
-        strstr(String(decoding: try log.file.descriptor.read(upTo: 1 << 20, at: log.start), as: UTF8.self), moment)
-          != nil
       }
     }
   }

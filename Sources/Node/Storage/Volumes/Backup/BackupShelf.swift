@@ -6,13 +6,15 @@ internal import Workload
 
 /// The backups that this node keeps. Calls block.
 ///
-///     <volume id>/incoming           the passes patch this copy, which is no backup
+///     <volume id>/incoming           the passes patch this working copy, which is no backup
 ///     <volume id>/<backup id>        written once; it shares unchanged files with the backup before
 ///     <volume id>/<backup id>.json   the manifest, without which that directory is a leftover
+///     <volume id>/<backup id>.spare  the working copy between backups. It equals that backup, and shares no file with it
 ///
 /// Nothing writes to a backup, so a later one cannot harm it. The shelf describes itself, so it serves a new cluster too.
 struct BackupShelf: Sendable {
   private static let suffix: String = ".json"
+  private static let spareSuffix: String = ".spare"
 
   /// Only root can reach it, since backups keep set-user-id files.
   private let directory: String
@@ -34,11 +36,36 @@ struct BackupShelf: Sendable {
     return FileTree(volume: try .open(path(of: backup), .directory))
   }
 
-  /// Makes the directory for the passes, unless it is there.
+  /// Makes the directory for the passes, from the last working copy if there is one.
   func incomingPath(of volume: Identifier) throws -> String {
-    let path = folder(of: volume) + "/incoming"
+    let folder = folder(of: volume)
+    let path = folder + "/incoming"
+    if let spare = try names(in: folder).first(where: { $0.hasSuffix(Self.spareSuffix) }) {
+      try Files.rename("\(folder)/\(spare)", to: path)
+    }
     try Files.makeDirectories(path, permissions: 0o700)
+
+    // After a power cut a patched copy must not have the name of a backup.
+    try FileDescriptor.open(folder, [.readOnly, .directory]).synchronize()
     return path
+  }
+
+  /// Makes a backup of the working copy, after the last pass.
+  func addIncoming(as manifest: BackupManifest) throws {
+    let incoming = folder(of: manifest.backup.volumeID) + "/incoming"
+    try add(FileTree(volume: try .open(incoming, .directory)), as: manifest)
+    try Files.rename(incoming, to: path(of: manifest.backup) + Self.spareSuffix)
+  }
+
+  /// Restores a backup without copying it, by moving the working copy over an empty directory.
+  /// - Returns: false if no working copy equals the backup, or the directory is on another file system.
+  func moveSpare(of backup: VolumeBackup, to target: String) throws -> Bool {
+    guard has(backup), (try? Files.rename(path(of: backup) + Self.spareSuffix, to: target)) != nil else { return false }
+
+    for parent in [folder(of: backup.volumeID), Files.parent(of: target)] {
+      try FileDescriptor.open(parent, [.readOnly, .directory]).synchronize()
+    }
+    return true
   }
 
   /// Makes a backup of a tree that nothing changes meanwhile.
@@ -50,7 +77,7 @@ struct BackupShelf: Sendable {
 
     try removeLeftovers(of: manifest.backup.volumeID)
     try Files.makeDirectories(path, permissions: 0o700)
-    // A restore frees the original of the replaced data right afterwards.
+    // A restore frees or reuses the original of the replaced data right afterwards.
     let space = SpaceGuard(path: path, isForBackup: !manifest.backup.isReplacedData)
     try TreeDuplicate.write(
       source, into: FileTree(volume: try .open(path, .directory)), sharingWith: try earlier.map(tree(of:)),

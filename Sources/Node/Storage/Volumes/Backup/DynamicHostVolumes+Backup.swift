@@ -29,7 +29,7 @@ package struct TransferContext: Sendable {
 /// A node's part in backups and restores.
 ///
 /// A backup on a node is a move that does not switch: the same passes, with the writers frozen for the last. A backup in S3 is an
-/// export. A restore is the last pass of a move from the backup, or an import.
+/// export. A restore is the last pass of a move from the backup, or an import. On the backup's node it is usually a rename.
 extension DynamicHostVolumes {
   private nonisolated var shelf: BackupShelf { BackupShelf(volumes: directory) }
 
@@ -104,6 +104,7 @@ extension DynamicHostVolumes {
     let memory = backupMemories[request.volume] ?? SenderMemory(in: stateDirectory)
     backupMemories[request.volume] = request.isFinal ? nil : memory
 
+    if request.isFinal { log.info("freezing a volume's writers for a backup", ["volume_id": "\(request.volume)"]) }
     do {
       let time = try await context.archiver().sendPass(over: stream, isLive: !request.isFinal, memory: memory)
       guard request.isFinal else { return }
@@ -135,7 +136,8 @@ extension DynamicHostVolumes {
         receipt = try await VolumeCopy(request: request, path: path, space: SpaceGuard(path: path, isForBackup: true))
           .run(after: receipt, servers: context.servers, log: log)
       }
-      try shelf.add(FileTree(volume: try .open(path, .directory)), as: manifest)
+      try shelf.addIncoming(as: manifest)
+      log.info("stored a backup", ["volume_id": "\(volume.id)", "backup_id": "\(transfer.id)"])
     } catch {
       // The next backup tidies up if this cannot.
       try? shelf.tidy(volume.id)
@@ -145,7 +147,7 @@ extension DynamicHostVolumes {
 
   // MARK: Restores
 
-  /// The node's record says how far an interrupted restore has got: `withdrawn` has the old data, and `partial` has none.
+  /// The node's record says how far an interrupted restore has got: `withdrawn` has the old data, and `partial` no longer.
   private func restore(
     _ wanted: DynamicHostVolume, from backup: VolumeBackup, _ transfer: VolumeTransfer, _ context: TransferContext
   ) async throws {
@@ -166,8 +168,12 @@ extension DynamicHostVolumes {
     var volume = wanted
     volume.backups = []
     try await store(volume, as: .partial)
+
+    // A pass from another node sends only what differs from the old data. A disk of an enforced size may not hold both meanwhile.
+    let isOnOtherNode = backup.bucket.isEmpty && backup.nodeID != transfer.target
+    let isPatched = isOnOtherNode && wanted.geometry == nil && stored?.geometry == nil
     let place = try await pool.run { [mkdir] () throws(ClientError) in
-      try mkdir.delete(wanted)
+      if !isPatched { try mkdir.delete(wanted) }
       return try mkdir.create(wanted)
     }
     try await fill(place.hostPath, of: wanted, from: backup, transfer, context)
@@ -195,6 +201,7 @@ extension DynamicHostVolumes {
         if shelf.has(manifest.backup) { return }
         try shelf.add(FileTree(volume: try .open(try mkdir.find(stored).hostPath, .directory)), as: manifest)
       }
+      log.info("kept the replaced data", ["volume_id": "\(stored.id)", "backup_id": "\(transfer.id)"])
     } catch {
       // The next backup tidies up if this cannot.
       try? await transferring { [shelf] in try shelf.tidy(stored.id) }
@@ -207,8 +214,10 @@ extension DynamicHostVolumes {
     _ path: String, of volume: DynamicHostVolume, from backup: VolumeBackup, _ transfer: VolumeTransfer,
     _ context: TransferContext
   ) async throws {
-    let tree = FileTree(volume: try .open(path, .directory))
     let isSized = volume.geometry != nil
+    if !isSized, backup.nodeID == transfer.target, try shelf.moveSpare(of: backup, to: path) { return }
+
+    let tree = FileTree(volume: try .open(path, .directory))
     let space = isSized ? nil : SpaceGuard(path: path)
 
     if !backup.bucket.isEmpty {
