@@ -27,7 +27,7 @@ import Testing
     let body = String(repeating: "x", count: count)
     return "PUT \(path) HTTP/1.1\r\nHost: x\r\n"
       + (isChunked
-        ? "Transfer-Encoding: chunked\r\nContent-Length: 0\r\n\r\n\(String(count, radix: 16))\r\n\(body)\r\n0\r\n\r\n"
+        ? "Transfer-Encoding: chunked\r\n\r\n\(String(count, radix: 16))\r\n\(body)\r\n0\r\n\r\n"
         : "Content-Length: \(count)\r\n\r\n\(body)")
   }
 
@@ -40,6 +40,15 @@ import Testing
         let answer = try await RawClient(port: port).exchange(request(path, count, isChunked: isChunked))
         #expect(answer.status.hasPrefix("HTTP/1.1 \(status)") && answer.text.hasPrefix(text), "\(path) \(count)")
       }
+    }
+  }
+
+  @Test func aLengthOfZeroDoesNotHideAChunkedBodyFromTheScreen() async throws {
+    try await withScreen { port in
+      let head = "PUT /other HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\nContent-Length: 0\r\n\r\n"
+      let answer = try await RawClient(port: port).exchange(head + "1\r\nx\r\n0\r\n\r\n")
+      // Newer versions of libmicrohttpd refuse the pair of fields themselves.
+      #expect(answer.status.hasPrefix("HTTP/1.1 403") || answer.status.hasPrefix("HTTP/1.1 400"), "\(answer.status)")
     }
   }
 

@@ -171,6 +171,7 @@ final class Mesh {
   }
 
   /// It is also in the files `<service>.pem` and `<service>.key`.
+  /// - Parameter days: 0 for one that has expired. Newer versions of OpenSSL refuse a negative number.
   func certificate(
     _ service: String, ca: String = "ca", days: Int = 1, domain: String = "test.consul"
   ) throws -> MeshCertificate {
@@ -181,6 +182,10 @@ final class Mesh {
         -addext subjectAltName=DNS:\(service).example,URI:spiffe://\(domain)/ns/default/dc/dc1/svc/\(service) \
       | openssl x509 -req -copy_extensions copy -days \(days) -CA \(ca).pem -CAkey \(ca).key -out \(service).pem
       """)
+    if days == 0 {
+      let expiry = Clock.realtimeNanoseconds + 1_100_000_000
+      try blockUntil("the certificate's only second is over") { Clock.realtimeNanoseconds > expiry }
+    }
     var result = MeshCertificate()
     result.certificate = try Files.readText("\(folder)/\(service).pem")
     result.privateKey = try Files.readText("\(folder)/\(service).key")

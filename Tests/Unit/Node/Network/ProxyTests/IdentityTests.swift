@@ -11,7 +11,7 @@ import Testing
       _ = try Socket.connected(to: callee.inbound)
       let cases = [
         (try mesh.certificate("web", ca: "other"), "reason=unknown_ca", "CA is unknown"),
-        (try mesh.certificate("web", days: -1), "reason=expired_certificate", "Certificate is expired"),
+        (try mesh.certificate("web", days: 0), "reason=expired_certificate", "Certificate is expired"),
         (try mesh.certificate("web", domain: "other.consul"), "trust domain other.consul", "Certificate is bad"),
       ]
       for (certificate, reason, alert) in cases {
