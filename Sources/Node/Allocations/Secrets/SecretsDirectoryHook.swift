@@ -26,12 +26,7 @@ package final class SecretsDirectoryHook: EarlyTaskHook {
       if isNew { onEmptied(task) }
     } catch {
       mount = nil
-      guard !context.writesSecrets(of: task) else {
-        throw HookFailure("make a place in memory for the task's secrets: \(error)", isTemporary: true)
-      }
-      context.log.warn(
-        "failed to make a file system in memory for secrets: using the task's directory",
-        ["task": task.name, "error": "\(error)"])
+      throw HookFailure("make a place in memory for the task's secrets: \(error)", isTemporary: true)
     }
   }
 
