@@ -21,6 +21,7 @@ struct Registry {
   let address: String
   /// The registry's log, with a line for each request.
   let logPath: String
+  private let pid: Int32
   private let scratch: Scratch
 
   /// Serves until the test ends.
@@ -57,10 +58,17 @@ struct Registry {
           rootcertbundle: \(folder)/cert.pem
 
       """)
-    logPath = try scratch.launch(Self.program, ["serve", configuration]).log
+    let process = try scratch.launch(Self.program, ["serve", configuration])
+    logPath = process.log
+    pid = process.pid
     try await until("the registry listens", orSay: { [logPath] in HostProcess.text(logPath) }) { [address] in
       (try? await scratch.http.connect(to: "http://\(address)", timeout: .seconds(1))) != nil
     }
+  }
+
+  /// A silent registry accepts connections, and answers them when it is no longer silent.
+  func setSilent(_ isSilent: Bool) async throws {
+    try await scratch.shell("kill -\(isSilent ? "STOP" : "CONT") \(pid)")
   }
 
   /// Pushes an image and returns its reference.

@@ -100,6 +100,8 @@ public struct Allocation: Record {
   public var awaitsPredecessor: Bool = false
   /// What it is to do about its instance's disk; nil without one.
   @Indirect public var diskOrder: DiskOrder?
+  /// On a client: what its job has run before. It is not stored on servers.
+  @Indirect public var imageHistory: ImageHistory?
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -155,6 +157,7 @@ public struct Allocation: Record {
     v.field(162, "EarlierAttempts", &earlierAttempts, .omitEmpty)
     v.field(171, "AwaitsPredecessor", &awaitsPredecessor, .omitEmpty)
     v.field(172, "DiskOrder", &_diskOrder, .omitEmpty)
+    v.field(310, "ImageHistory", &_imageHistory, .binaryOnly)
   }
 }
 

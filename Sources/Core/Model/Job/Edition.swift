@@ -8,7 +8,8 @@ extension Job {
   /// The edition that new versions get. It needs log format 7.
   public static let newestEdition: Int = 1
 
-  /// Whether the version was admitted under edition 1 or later: its templates wait for missing keys.
+  /// Whether the version was admitted under edition 1 or later: its templates wait for missing keys, and it asks the
+  /// registry for every tag.
   public var hasSafeDefaults: Bool { edition >= 1 }
 
   /// The job as edition 0 stores it.

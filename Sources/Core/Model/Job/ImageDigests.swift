@@ -23,6 +23,26 @@ public struct ResolvedImage: Record {
   }
 }
 
+/// Tells a node which of its cached images an allocation may run without an answer from the registry.
+public struct ImageHistory: Record {
+  /// What the group's tags have stood for on any node, by the full name of the image.
+  public var digests: [String: String] = [:]
+  /// Whether `digests` are those of an earlier version, which this one repeats after a stop or with another count.
+  public var isRepeated: Bool = false
+  /// For a launch, the index of the parent's version that it was made from; otherwise 0.
+  public var parentIndex: UInt64 = 0
+
+  /// Every field at its default: zero, empty or absent.
+  public init() {}
+
+  /// Each field once, with the tag of the binary format and the name in JSON.
+  public mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Digests", &digests)
+    v.field(2, "IsRepeated", &isRepeated)
+    v.field(3, "ParentIndex", &parentIndex)
+  }
+}
+
 /// Asks a node what the image tags of an allocation stand for now.
 public struct ImageLookupRequest: Record {
   /// The RPC method, which clients serve.

@@ -1,5 +1,5 @@
-import Codec
-import Model
+internal import Codec
+public import Model
 
 /// The first digest that a node reports for a tag is the one that the whole deployment runs, and that a revert returns to.
 extension State {
@@ -60,5 +60,32 @@ extension State {
       job.versions[at].images.append(entry)
       reader.jobs.set(allocation.jobKey, job)
     }
+  }
+}
+
+extension StateReader {
+  /// What an allocation's job has run before; nil if nothing is known, and in the first edition, which takes any cached tag.
+  public func imageHistory(of allocation: StoredAllocation) -> ImageHistory? {
+    let spec: Job = allocation.job.value
+    guard spec.hasSafeDefaults, !allocation.isTerminal else { return nil }
+
+    var history = ImageHistory()
+    let parent: Job? = spec.parentID.flatMap { job(JobKey(allocation.jobKey.namespace, $0))?.spec.value }
+    if let parent, parent.launchesChildren {
+      // A version that is younger than the launch is not the one that it was made from.
+      guard let index = parent.jobModifyIndex, index < spec.createIndex ?? 0 else { return nil }
+      history.parentIndex = index
+      return history
+    }
+
+    guard let stored = job(allocation.jobKey), stored.spec.value.createIndex == spec.createIndex else { return nil }
+    for version in stored.versions where version.spec.value.version ?? 0 <= spec.version ?? 0 {
+      history.digests = version.images(of: allocation.groupName)
+      if history.digests.isEmpty { continue }
+
+      history.isRepeated = version.spec.value.version != spec.version
+      return !history.isRepeated || spec.repeats(version.spec.value) ? history : nil
+    }
+    return nil
   }
 }

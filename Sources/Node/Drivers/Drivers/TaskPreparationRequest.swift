@@ -13,8 +13,12 @@ public struct TaskPreparationRequest: Sendable {
   public var directories: TaskDirectories
   /// What tags are to stand for, by the full name of the image.
   public var digests: [String: String] = [:]
-  /// What tags have stood for in this job version on this node. Only these images may serve while their registry is down.
+  /// What tags have stood for in this job version.
   public var earlierDigests: [String: String] = [:]
+  /// What they stood for before the job was stopped or scaled, or in an earlier launch.
+  public var repeatedDigests: [String: String] = [:]
+  /// Whether a version asks the registry for every tag. Otherwise it asks only for `latest`.
+  public var refreshesAllTags: Bool = false
   /// Grows with each version of a service or system job; 0 for batch work, whose many launches share their pulls.
   public var generation: UInt64 = 0
   /// Whether a digest that the registry has dropped is an error. Otherwise the tag is pulled.

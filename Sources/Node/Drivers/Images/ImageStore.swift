@@ -99,13 +99,15 @@ public final class ImageStore: Sendable {
     } ?? nil
   }
 
+  /// Whether an operator has loaded an image under this name.
+  public func isLoaded(_ reference: ImageReference) async -> Bool {
+    // A store that cannot be opened fails the pull that follows.
+    (try? await ifPresent { $0.index.withLock { $0.loadedImage(for: reference) != nil } }) == true
+  }
+
   /// Asks the registry what a tag stands for, and stores nothing. Nil for an image that an operator has loaded.
   public func lookUp(_ request: PullRequest) async throws(ImageError) -> String? {
-    if request.policy != .always,
-      try await ifPresent({ $0.index.withLock { $0.loadedImage(for: request.reference) != nil } }) == true
-    {
-      return nil
-    }
+    if request.policy != .always, await isLoaded(request.reference) { return nil }
     var request: PullRequest = request
     request.policy = .always
     return try await outcome {

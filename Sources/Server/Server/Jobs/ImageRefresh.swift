@@ -82,7 +82,7 @@ struct ImageRefresh: Sendable {
   }
 
   /// Ties the moved tags to their new digests. A group keeps the digests that it is tied to, unless it gets new allocations that
-  /// ask the registry: a node's cache may have an older image under the tag.
+  /// ask the registry. In the first edition most do not, and a node's cache may have an older image under the tag.
   func pin(in job: inout Job, after stored: StoredJob?) {
     if let current = stored?.spec.value, current.hasPinnedImages, !job.hasPinnedImages {
       for (index, group) in job.taskGroups.enumerated() {
@@ -90,7 +90,7 @@ struct ImageRefresh: Sendable {
         let isReplaced: Bool =
           current.stop == true || UpdateEffect.needsReplacement(group: group.name, old: current, new: job)
         let cached: [JobTask] = group.containers.filter { task in
-          task.config["force_pull"] ?? false == false
+          !job.hasSafeDefaults && task.config["force_pull"] ?? false == false
             && before.containers.contains { $0.config["image"] == task.config["image"] }
         }
         job.taskGroups[index].pinnedImages = before.pinnedImages.filter { image, _ in

@@ -127,6 +127,10 @@ struct NodeRPC: Subsystem {
     for await delta in feed.deltas {
       let began: Int64 = Metrics.now
       var message = sender.message(for: delta.changed)
+      let state: StateReader = reader
+      for (place, allocation) in delta.changed.enumerated() {
+        message.allocations[place].imageHistory = state.imageHistory(of: allocation.value)
+      }
       message.index = delta.index
       message.removed = delta.removed
       rules.forget(delta.deletedNamespaces)

@@ -97,7 +97,7 @@ struct FieldListTests {
     TaskRun.self, DeploymentFailure.self, LogLines.self,
     WaitConfig.self,
     SourceChange.self, VariableRevision.self, TemplateStatus.self, TemplateOrder.self, TemplatePromotionResponse.self,
-    ResolvedImage.self,
+    ResolvedImage.self, ImageHistory.self,
     ImageLookupRequest.self, ImageLookupResponse.self,
     QuotaSpec.self, QuotaLimit.self, QuotaResources.self, QuotaStorage.self, QuotaUsage.self, NetworkPolicy.self,
     EgressObservation.self,

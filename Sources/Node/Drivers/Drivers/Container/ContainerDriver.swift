@@ -90,8 +90,16 @@ public struct ContainerDriver: SupervisedDriver {
     let (name, holder): (String, String) = (
       request.reference.description, Self.holder(task.allocationID, task.taskName)
     )
-    // Podman does not follow `latest` from one start to the next. Only a new job version asks the registry.
-    let kept: String? = self.name == "podman" && request.policy == .refresh ? task.earlierDigests[name] : nil
+    var request: PullRequest = request
+    let isLatest: Bool = request.reference.isLatest
+    let isTag: Bool = request.reference.digest == nil && request.reference.id == nil
+    if task.refreshesAllTags, isTag, request.policy == .ifMissing { request.policy = .refresh }
+
+    // Docker follows `latest` from one start to the next. For any other tag, only a new job version asks the registry.
+    var kept: String?
+    if request.policy == .refresh, !isLatest || self.name == "podman", await !images.isLoaded(request.reference) {
+      kept = task.earlierDigests[name]
+    }
     if let digest = task.digests[name] ?? kept {
       do throws(ImageError) {
         _ = try await images.pull(request, at: digest, holder: holder) { progress($0.description) }
@@ -101,8 +109,9 @@ public struct ContainerDriver: SupervisedDriver {
         progress("The registry does not have \(name)@\(digest) any more: using the tag")
       }
     }
-    var request: PullRequest = request
-    request.fallbackDigest = task.earlierDigests[name]
+
+    // People deploy `latest` by stopping and starting its job, so that start must not succeed with the old image.
+    request.fallbackDigest = task.earlierDigests[name] ?? (isLatest ? nil : task.repeatedDigests[name])
     request.generation = task.generation
     let image: Image = try await images.pull(request, holder: holder) { progress($0.description) }
     guard request.reference.digest == nil else { return nil }

@@ -112,6 +112,8 @@ final class DriverHook: TaskHook {
     request.digests = context.plan.imageDigests
     request.earlierDigests = versions.digests(of: context.plan)
     if !state.name.isEmpty { request.earlierDigests[state.name] = state.digest }
+    request.repeatedDigests = versions.repeatedDigests(of: context.plan)
+    request.refreshesAllTags = context.plan.job.hasSafeDefaults
     if context.plan.job.isLongRunning { request.generation = context.plan.job.jobModifyIndex ?? 0 }
     request.dialGuard = context.dialGuard(for: .image)
     request.isStrict = context.plan.namespace.isStrict
