@@ -57,7 +57,8 @@ import Testing
         let outcome = try await scratch.run(try Programs.path("serai"), arguments, environment: environment)
         return outcome.code == 0 ? outcome.output : ""
       }
-      let (server, client) = (http[0], http[1])
+      let server = http[0]
+      let client = http[1]
       try await until("the server lists the node") { try await serai("node", "status", at: server).contains("ready") }
       // On a client, even root needs a token.
       let token = try await serai("acl", "token", "create", "-type", "management", "-t", "{{.SecretID}}", at: server)

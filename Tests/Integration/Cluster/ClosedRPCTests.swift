@@ -14,7 +14,10 @@ import Transport
     let socketPort: UInt16
     let tcpPort: UInt16
 
-    init() throws { (socketPort, tcpPort) = (try FreePorts.next(), try FreePorts.next()) }
+    init() throws {
+      socketPort = try FreePorts.next()
+      tcpPort = try FreePorts.next()
+    }
 
     func command(to agent: Agent) -> String {
       """
@@ -73,7 +76,8 @@ import Transport
   }
 
   private func walkTable(at port: UInt16, as caller: String, isOperator: Bool) async throws {
-    let (client, server) = (try endpoint(.client), try endpoint(.server))
+    let client = try endpoint(.client)
+    let server = try endpoint(.server)
     let asClient = try await eventually("\(caller) relays") { try? await client.connect(to: "127.0.0.1:\(port)") }
     var registration = NodeRegisterRequest(node: Node(), secretID: .random())
     registration.node.id = .random()

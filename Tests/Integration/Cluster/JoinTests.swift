@@ -33,7 +33,8 @@ import Testing
 
   @Test func threeServersAndAClientTakeOneCommandEach() async throws {
     try await withMachines(4) { _, machines in
-      let (first, worker) = (machines[0], machines[3])
+      let first = machines[0]
+      let worker = machines[3]
       let tokens = try await first.setup("found").joinTokens
       try #require(tokens.count == 3)
       try await first.start()
@@ -75,7 +76,9 @@ import Testing
 
   @Test func aMovedClientStaysAlthoughItsFileNamesTheOldServer() async throws {
     try await withMachines(3) { _, machines in
-      let (old, new, worker) = (machines[0], machines[1], machines[2])
+      let old = machines[0]
+      let new = machines[1]
+      let worker = machines[2]
       try worker.configure(client(of: old))
       for server in [old, new] {
         let token = try #require(try await server.setup("found", "-servers", "1").joinTokens.first)
@@ -92,7 +95,8 @@ import Testing
   /// The cluster may be an empty one, into which the machine's own is about to be restored.
   @Test func aJoiningServersNodeRemembersItsCluster() async throws {
     try await withMachines(2) { _, machines in
-      let (first, second) = (machines[0], machines[1])
+      let first = machines[0]
+      let second = machines[1]
       let memory = second.dataFolder + "/client/cluster-id"
       _ = try await second.setup("found", "-servers", "1")
       try await second.start()
@@ -111,7 +115,9 @@ import Testing
 
   @Test func agentsWithPlainFilesWaitUntilTheyAreGivenTokens() async throws {
     try await withMachines(3) { _, machines in
-      let (first, second, worker) = (machines[0], machines[1], machines[2])
+      let first = machines[0]
+      let second = machines[1]
+      let worker = machines[2]
       try first.configure(server(expect: 1, joining: first))
       try second.configure(server(expect: 0, joining: first))
       try worker.configure(client(of: first))
@@ -133,7 +139,8 @@ import Testing
 
   @Test func aPurgedNodeAndARevokedTokenStayOut() async throws {
     try await withMachines(2) { _, machines in
-      let (first, worker) = (machines[0], machines[1])
+      let first = machines[0]
+      let worker = machines[1]
       let token = try #require(try await first.setup("found", "-servers", "1").joinTokens.first)
       try await first.start()
       try await worker.join(token)
@@ -157,7 +164,8 @@ import Testing
 
   @Test(arguments: [true, false]) func aRestoreBringsBackTheCA(isSealed: Bool) async throws {
     try await withMachines(2) { scratch, machines in
-      let (first, worker) = (machines[0], machines[1])
+      let first = machines[0]
+      let worker = machines[1]
       let token = try #require(try await first.setup("found", "-servers", "1").joinTokens.first)
       try await first.start()
       try await worker.join(token)
@@ -179,7 +187,8 @@ import Testing
 
   @Test func aFurtherRegionJoinsByAToken() async throws {
     try await withMachines(2) { _, machines in
-      let (east, west) = (machines[0], machines[1])
+      let east = machines[0]
+      let west = machines[1]
       _ = try await east.setup("found", "-servers", "1")
       try await east.start()
       let printed = try await east.setup("token", "-server", "-region", "west", "-servers", "1")
@@ -193,7 +202,10 @@ import Testing
   /// Two regions of one server each, and a client. They begin as the previous release if that is at hand.
   @Test func anOpenClusterClosesWithItsLastServer() async throws {
     try await withMachines(4) { _, machines in
-      let (first, far, worker, stranger) = (machines[0], machines[1], machines[2], machines[3])
+      let first = machines[0]
+      let far = machines[1]
+      let worker = machines[2]
+      let stranger = machines[3]
       func configure(_ more: String) throws {
         try first.configure(server(expect: 1, joining: first, more))
         try far.configure("region = \"west\"\n" + server(expect: 1, joining: first, more))
@@ -230,7 +242,9 @@ import Testing
   /// The `tls` blocks lack `verify_server_hostname`.
   @Test func aClientsCertificateIsNoServersOnceNoServerNeedsThat() async throws {
     try await withMachines(3) { scratch, machines in
-      let (first, second, impostor) = (machines[0], machines[1], machines[2])
+      let first = machines[0]
+      let second = machines[1]
+      let impostor = machines[2]
       try await first.succeeds("tls", "ca", "create")
       for kind in ["server", "client"] { try await first.succeeds("tls", "cert", "create", "-\(kind)") }
       func start(_ machine: JoiningMachine, withCertificateOf kind: String, expect: Int = 2) async throws {
@@ -269,7 +283,8 @@ import Testing
 
   @Test func mistakesChangeNothing() async throws {
     try await withMachines(2) { _, machines in
-      let (first, other) = (machines[0], machines[1])
+      let first = machines[0]
+      let other = machines[1]
       func expectRefusal(_ outcome: Outcome, _ reason: String) {
         #expect(outcome.code == 1 && outcome.errors.contains(reason), "\(reason): \(outcome)")
       }

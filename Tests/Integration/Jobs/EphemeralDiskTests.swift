@@ -105,6 +105,7 @@ import Testing
       try await scratch.shell("fallocate -l \(free - (1 << 20)) \(disk)/filler")
       try await until("the ended work is collected") { !Files.exists("\(agent.dataFolder)/alloc/\(ended.id)") }
 
+      // A collection that removes nothing leaves no sign, so the disk stays full for two of its intervals.
       try await scratch.shell("sleep 2; rm \(disk)/filler")
       #expect(try haveWritten([old.id], agent, old))
       try await agent.stop("keeps")

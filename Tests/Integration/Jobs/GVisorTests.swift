@@ -35,7 +35,8 @@ struct GVisorTests {
 
   @Test func aBatchTaskHasItsOwnKernelItsVolumesAndItsLimits() async throws {
     try await Scratch.with { scratch in
-      let (host, image) = (try await NetworkHost(scratch), try await BusyboxImage(scratch))
+      let host = try await NetworkHost(scratch)
+      let image = try await BusyboxImage(scratch)
       let shared = scratch.folder + "/shared"
       try Files.makeDirectories(shared)
       try await scratch.shell("chmod 777 shared")
@@ -91,7 +92,8 @@ struct GVisorTests {
 
   @Test func aServiceOfASandboxedNamespaceIsReachedEnteredAdoptedAndStopped() async throws {
     try await Scratch.with { scratch in
-      let (host, image) = (try await NetworkHost(scratch), try await BusyboxImage(scratch))
+      let host = try await NetworkHost(scratch)
+      let image = try await BusyboxImage(scratch)
       try scratch.write("index.html", "remote\n")
       for port in ["8000", "8001"] {
         try host.launch(["/bin/busybox", "httpd", "-f", "-p", port, "-h", scratch.folder], on: .remote)
@@ -270,7 +272,8 @@ struct GVisorTests {
 
   @Test func aScriptThatCannotBeLoadedGetsItsDiagnosis() async throws {
     try await Scratch.with { scratch in
-      let (host, image) = (try await NetworkHost(scratch), try await BusyboxImage(scratch))
+      let host = try await NetworkHost(scratch)
+      let image = try await BusyboxImage(scratch)
       let agent = try await start(host, image)
       let script = "template {\n destination = \"local/run\"\n perms = \"755\"\n data = \"#!/bin/sh\\r\\n\"\n}"
       let config = Self.runtime + "entrypoint = [\"/local/run\"]"
@@ -283,7 +286,8 @@ struct GVisorTests {
 
   @Test func aNodeWithoutTheRuntimeGetsNoSuchWork() async throws {
     try await Scratch.with { scratch in
-      let (host, image) = (try await NetworkHost(scratch), try await BusyboxImage(scratch))
+      let host = try await NetworkHost(scratch)
+      let image = try await BusyboxImage(scratch)
       let agent = try await start(host, image, plugin: "allow_runtimes = [\"runc\"]")
 
       let plan = try await agent.serai("job", "plan", try scratch.write("a.hcl", job(image, "a", "true")))

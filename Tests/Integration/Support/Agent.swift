@@ -304,7 +304,8 @@ final class Agent: Sendable {
   func command(_ arguments: [String], in folder: String?) async throws -> Outcome {
     try await withTokenIfAsked { token in
       var environment = ["NOMAD_ADDR": address]
-      (environment["NOMAD_CACERT"], environment["NOMAD_TOKEN"]) = (access?.caFile, access?.token ?? token)
+      environment["NOMAD_CACERT"] = access?.caFile
+      environment["NOMAD_TOKEN"] = access?.token ?? token
       return try await scratch.run(try program, arguments, environment: environment, in: folder)
     } isRefusal: {
       Self.asksForToken($0.errors) || $0.code != 0 && Self.asksForToken($0.output)

@@ -22,7 +22,8 @@ struct MixedClusterTests {
       try await client.submit("steady", shellJob("steady", script: "exec sleep 1000"))
       let steady = try await client.allocation(of: "steady", being: "running")
 
-      let (first, last) = (group.servers[0], group.servers[2])
+      let first = group.servers[0]
+      let last = group.servers[2]
       var round = 0
       for server in group.servers {
         server.use(program: nil)
@@ -89,7 +90,8 @@ struct MixedClusterTests {
       for server in group.servers { server.use(program: tooOld) }
       try await group.start()
 
-      let (first, last) = (group.servers[0], group.servers[2])
+      let first = group.servers[0]
+      let last = group.servers[2]
       for server in group.servers.prefix(2) {
         server.use(program: nil)
         try await server.terminate()

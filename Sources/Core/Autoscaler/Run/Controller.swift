@@ -312,10 +312,12 @@ struct Controller: Sendable {
     switch policy.target {
     case .group(let name):
       var request: ScalingRequest = ScalingRequest()
-      (request.count, request.message, request.error, request.meta) = (
-        event.count, event.message, event.error, event.meta
-      )
-      (request.target, request.jobModifyIndex) = (["Group": name.group], basis)
+      request.count = event.count
+      request.message = event.message
+      request.error = event.error
+      request.meta = event.meta
+      request.target = ["Group": name.group]
+      request.jobModifyIndex = basis
       return .scaleGroup(name.job, request)
     case .pool(let pool):
       var update: ClusterScalingUpdate = ClusterScalingUpdate()

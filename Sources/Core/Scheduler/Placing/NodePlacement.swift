@@ -237,7 +237,8 @@ struct NodePlacement {
       $0.request.job.value.version ?? 0
     }
     for (_, nodes) in byVersion.sorted(by: { $0.key > $1.key }) {
-      let (job, position) = (nodes[0].request.job.value, nodes[0].request.groupIndex)
+      let job = nodes[0].request.job.value
+      let position = nodes[0].request.groupIndex
       let ids = Set(nodes.map(\.request.place.node))
       let shortage = Shortage(job: job, group: job.taskGroups[position], metric: metric, nodes: ids)
       run.waits.add(nodes.allSatisfy(\.lacksVolume) ? .volume(shortage) : .resources(shortage), to: name)

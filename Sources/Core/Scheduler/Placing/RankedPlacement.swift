@@ -67,7 +67,9 @@ extension SchedulingRun {
   /// Either all of a job's placements are made or none (`all_at_once`): what was placed is taken back and waits with what
   /// found no room.
   private mutating func giveUp(_ orders: [PlacementOrder], restoring unplaced: SchedulingRun) {
-    let (failed, eligibility, escapes) = (failed, classEligibility, escapesClasses)
+    let failed = self.failed
+    let eligibility = classEligibility
+    let escapes = escapesClasses
     let found: Waits = waits
     let obstacle: WaitReason? = failed.keys.sorted().flatMap { found[$0] }.first(where: \.isOfPlacement)
 

@@ -218,7 +218,8 @@ struct NodePreemption {
   // MARK: Ports, volumes, cores, devices
 
   private mutating func solveNamed(_ slot: Int, _ node: Node, _ use: NodeUse, _ stopped: Set<Identifier>) -> Solution? {
-    let (columns, candidates) = (use.columns, candidates)
+    let columns = use.columns
+    let candidates = self.candidates
     var holdings = use.holdings(slot)
     for item in columns.held[slot] where item.isStopping || stopped.contains(item.id) || doomed.contains(item.id) {
       if let allocation = state.allocation(item.id)?.value { holdings.give(allocation) }

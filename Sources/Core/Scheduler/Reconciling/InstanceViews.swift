@@ -74,7 +74,8 @@ package struct RestartStep {
     func isUp(_ allocation: StoredAllocation) -> Bool { budgets[allocation.groupName]?.mayServe(allocation) ?? true }
 
     // What has been granted before goes on first.
-    let (granted, others) = (asking.filter(\.hasRestartGrant), asking.filter { !$0.hasRestartGrant })
+    let granted = asking.filter(\.hasRestartGrant)
+    let others = asking.filter { !$0.hasRestartGrant }
     for allocation in granted + others.filter({ !isUp($0) }) + others.filter(isUp)
     where batch.count < size && !batch.contains(allocation.id) {
       let name = allocation.groupName

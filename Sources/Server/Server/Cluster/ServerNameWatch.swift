@@ -37,7 +37,8 @@ public struct ServerNameWatch: Sendable {
   }
 
   private func allServersHaveNames(_ server: some Subsystem) async -> Bool {
-    let (pool, peers) = (server.poolMembers, server.raftStatus.peers)
+    let pool = server.poolMembers
+    let peers = server.raftStatus.peers
     let knowsPeers = peers.allSatisfy { peer in peer.id == server.id || pool.contains { $0.id == peer.id } }
     guard !peers.isEmpty, knowsPeers, !hadPeers || !pool.isEmpty else { return false }
 

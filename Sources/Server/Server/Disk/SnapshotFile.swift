@@ -77,7 +77,10 @@ enum SnapshotFile {
       guard let chunk = seal == nil ? stored : try seal?.open(stored) else { continue }
       try decoder.add(chunk)
       if let found = decode(chunk) { membership = found }
-      if let found = payload(of: chunk, tag: keyRingTag) { (keyRing, encodedKeys) = (.unsealed, found) }
+      if let found = payload(of: chunk, tag: keyRingTag) {
+        keyRing = .unsealed
+        encodedKeys = found
+      }
       if let found = payload(of: chunk, tag: lockedKeyRingTag) {
         let lock = try Binary.decode(SnapshotSeal.Lock.self, from: found)
         keyRing = .sealedAlone

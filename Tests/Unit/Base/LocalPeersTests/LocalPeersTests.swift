@@ -39,7 +39,8 @@ import Testing
 
   @Test func aParentThatBecomesASupervisorIsNotRememberedAsClear() async throws {
     let folder = try TemporaryFolder()
-    let (childPath, signalPath) = (folder.file("child"), folder.file("go"))
+    let childPath = folder.file("child")
+    let signalPath = folder.file("go")
     let script = """
       sleep 600 & printf %s $! >\(childPath)
       until [ -e \(signalPath) ]; do sleep 0.05; done

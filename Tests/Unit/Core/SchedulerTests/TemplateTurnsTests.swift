@@ -166,7 +166,11 @@ import Testing
   }
 
   @Test mutating func everyViewNamesTheHaltThatHoldsUpADrain() throws {
-    try report(0) { [change] in ($0.waiting, $0.request, $0.failed) = (change, 2, change) }
+    try report(0) { [change] in
+      $0.waiting = change
+      $0.request = 2
+      $0.failed = change
+    }
     #expect(try decide().orders.map(\.verdict) == [.halt, .halt, .halt])
 
     var drain = NodeDrainUpdate()

@@ -70,7 +70,8 @@ import Testing
 
   @Test func aLastingFaultHidesAnInstanceWhileAnotherPasses() throws {
     var cluster = try Self.cluster()
-    var (sick, other) = (Self.service(1), Self.service(2))
+    var sick = Self.service(1)
+    var other = Self.service(2)
     sick.hasFault = true
     sick.hasLastingFault = true
     _ = try offer([sick], by: 100, in: &cluster)

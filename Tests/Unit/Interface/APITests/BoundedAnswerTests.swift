@@ -53,6 +53,7 @@ import Testing
       try await long.send(to: HTTPBodyWriter(forwardingTo: { piece in received.withLock { $0 += piece } }), on: threads)
       #expect(received.withLock { $0 } == JSON.encode(value))
     } else {
+      // Nothing is to happen, for ten times the patience.
       await sleep(for: .milliseconds(200))
     }
 

@@ -121,7 +121,10 @@ func layerTable() throws -> [String: LayerRow] {
   var group = ""
   var wing = ""
   for line in try contents(of: sourcesFolder() + "/README.md").split(separator: "\n") {
-    if line.hasPrefix("## ") { (group, wing) = (String(line.dropFirst(3)), "") }
+    if line.hasPrefix("## ") {
+      group = String(line.dropFirst(3))
+      wing = ""
+    }
     if line.hasPrefix("### ") { wing = "/" + line.dropFirst(4) }
     let cells = line.split(separator: "|").map { trimmed($0) }
     guard cells.count == 3, let layer = Int(cells[0]) else { continue }

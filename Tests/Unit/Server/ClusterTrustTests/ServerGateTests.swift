@@ -69,7 +69,8 @@ import Transport
   }
 
   @Test func aClosedServerWithoutACADialsNoStranger() async throws {
-    let (waiting, open) = (try Machine(ca: nil), try Machine(ca: nil, isOpen: true))
+    let waiting = try Machine(ca: nil)
+    let open = try Machine(ca: nil, isOpen: true)
     #expect(await way(from: waiting.endpoint, to: open) == .refused)
     #expect(await way(from: open.endpoint, to: open) == .plain)
     for machine in [waiting, open] { await machine.endpoint.close() }
@@ -100,8 +101,10 @@ import Transport
   }
 
   @Test func machinesOfBothCAsConnectAfterAChange() async throws {
-    let (before, after) = (try ClusterCA.generate(), try ClusterCA.generate())
-    let (changed, lagging) = (try Machine(ca: before), try Machine(ca: before))
+    let before = try ClusterCA.generate()
+    let after = try ClusterCA.generate()
+    let changed = try Machine(ca: before)
+    let lagging = try Machine(ca: before)
     try await changed.gate.adopt(after)
     #expect(await way(from: changed.endpoint, to: lagging) == .certified)
     #expect(await way(from: lagging.endpoint, to: changed) == .certified)
@@ -117,7 +120,8 @@ import Transport
     let ca = try ClusterCA.generate()
     let server = try Machine(ca: ca)
     let token = try JoinToken(.server, JoinToken.Fields(), signedBy: ca)
-    let (first, second) = (Identifier(high: 1, low: 1), Identifier(high: 2, low: 2))
+    let first = Identifier(high: 1, low: 1)
+    let second = Identifier(high: 2, low: 2)
     #expect(try await server.gate.redeem(token, for: first)?.caKey.bytes == ca.key)
     #expect(try await server.gate.redeem(token, for: second) == nil)
     #expect(try await server.gate.redeem(token, for: first) != nil)

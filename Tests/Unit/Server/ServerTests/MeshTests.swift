@@ -188,9 +188,16 @@ private let exposed =
     let node = try await FakeNode(server, "one") {
       $0.attributes["driver.connect"] = "1"
       $0.attributes[PrivateUpstreams.nodeAttribute] = "true"
-      let address = NodeNetworkAddress.with { ($0.family, $0.alias, $0.address) = ("ipv4", "default", "10.0.0.1") }
+      let address = NodeNetworkAddress.with {
+        $0.family = "ipv4"
+        $0.alias = "default"
+        $0.address = "10.0.0.1"
+      }
       $0.nodeResources?.nodeNetworks = [
-        NodeNetworkResource.with { ($0.mode, $0.addresses) = ("host", [address]) },
+        NodeNetworkResource.with {
+          $0.mode = "host"
+          $0.addresses = [address]
+        },
         NodeNetworkResource.with { $0.mode = "bridge" },
       ]
       $0.nodeResources?.memory.memoryMB = 4096

@@ -41,7 +41,8 @@ import Transport
   @Test func anOldServerJoinsOnlyOnceItIsUpgraded() async throws {
     let cluster = try await TestServer()
     let server = cluster.server
-    let (old, other) = (member(2, running: Self.tooOld), member(3))
+    let old = member(2, running: Self.tooOld)
+    let other = member(3)
     await join(old, server)
     await join(other, server)
     try await until("the other server is a member") { server.raftStatus.peers.contains { $0.id == other.id } }

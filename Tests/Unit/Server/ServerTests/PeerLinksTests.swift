@@ -169,7 +169,8 @@ import Transport
   }
 
   @Test func messagesGoBackOnTheWayThatTheyCome() async throws {
-    let (low, high) = (try Side(1), try Side(2))
+    let low = try Side(1)
+    let high = try Side(2)
     low.links.setMembers([high.id: high.address])
     #expect(try await low.reaches(high))
     #expect(try await high.reaches(low))

@@ -21,7 +21,8 @@ import Testing
     let allocations = server.reader.allocations(onNode: node.id)
     try #require(allocations.count == 20)
 
-    var (sender, receiver) = (SharedJobSender(), SharedJobReceiver())
+    var sender = SharedJobSender()
+    var receiver = SharedJobReceiver()
     for expectedJobs in [1, 0] {
       let sent = try Binary.decode(NodeAllocationsMessage.self, from: Binary.encode(sender.message(for: allocations)))
       #expect(sent.jobs.count == expectedJobs && sent.allocations.allSatisfy { $0.job == nil })
@@ -62,7 +63,8 @@ import Testing
     }
     for number in 0..<SharedJobSender.retainedJobs + 2 { try await server.run(makeJob("job-\(number)", cpu: 1)) }
     let allocations = server.reader.allocations(onNode: node.id)
-    var (sender, receiver) = (SharedJobSender(), SharedJobReceiver())
+    var sender = SharedJobSender()
+    var receiver = SharedJobReceiver()
     let first = sender.message(for: allocations)
     let second = sender.message(for: allocations)
     #expect(first.releasedJobs.count == 2 && second.jobs.count == 2)

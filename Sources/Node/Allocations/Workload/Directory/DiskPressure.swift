@@ -20,7 +20,8 @@ package struct DiskPressure: Sendable {
       let growth: UInt64 = excess - min(excess, self.excess)
       // A quarter, because several may do it at once.
       isDraining = free.map { $0 > pressure.free && growth > ($0 - pressure.free) / 4 } ?? false
-      (self.excess, free) = (excess, pressure.free)
+      self.excess = excess
+      free = pressure.free
       if !pressure.isNearlyFull { calm = (excess, pressure.free) }
     }
 

@@ -66,7 +66,8 @@ extension HostView {
 extension String {
   /// Whether every user may pass through this directory, and only root can change it. Blocks.
   fileprivate var isSafePassage: Bool {
-    let (othersEnter, othersWrite): (UInt32, UInt32) = (0o011, 0o022)
+    let othersEnter: UInt32 = 0o011
+    let othersWrite: UInt32 = 0o022
     guard let directory = try? OpenFile(FileDescriptor.open(self, [.readOnly, .directory, .noFollow])),
       let status = try? directory.descriptor.status()
     else { return false }

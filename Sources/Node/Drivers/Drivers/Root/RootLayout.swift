@@ -76,8 +76,8 @@ struct RootLayout {
       } else if copiesEverything || isConfiguration {
         // A mount below /etc may be there to keep its files off the disk.
         for directory in [path] + (copiesEverything ? host.mountPoints(below: path) : []) {
-          let (kind, reader): (SnapshotSource.Kind, Account?) =
-            isConfiguration ? (.configuration, user.reader) : (.directory, nil)
+          let kind: SnapshotSource.Kind = isConfiguration ? .configuration : .directory
+          let reader: Account? = isConfiguration ? user.reader : nil
           need(directory, kind, reader: reader, in: index, at: path)
         }
       }

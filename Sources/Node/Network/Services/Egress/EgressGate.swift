@@ -103,8 +103,11 @@ package final class EgressGate: Sendable {
       let (policy, version): (EgressPolicy, Int) = current
       if policy.settings.policy.mode == .allow {
         if network.version != version { try filter.remove() }
-        (network.machines, network.serviceHosts) = (nil, nil)
-        return (network.version, network.instances) = (version, nil)
+        network.machines = nil
+        network.serviceHosts = nil
+        network.version = version
+        network.instances = nil
+        return
       }
       var changes: EgressFilter.Changes = EgressFilter.Changes()
       if network.version != version {

@@ -18,7 +18,9 @@ public struct Preparation: Sendable, Equatable {
   /// For a task like the one of this plan.
   public init(like plan: Plan) {
     limits = plan.limits
-    (limits.cpus, limits.ioWeight, limits.hugePages) = (nil, nil, [])
+    limits.cpus = nil
+    limits.ioWeight = nil
+    limits.hugePages = []
     limits.diskRates = nil
     // On cgroup v2 a second set of rules could only narrow the first.
     if plan.hasOwnDevices { limits.devices = nil }
@@ -27,7 +29,9 @@ public struct Preparation: Sendable, Equatable {
       case .userNamespace(let range): userNamespace = range
       case .chrootEntry(let entry, _, _, _): if let ids = entry.bind { binds.insert(ids) }
       case .mountDevices(let bytes, let ipc, let own):
-        (sharedMemoryBytes, hasIPC, sharesDevices) = (bytes, ipc, own.isEmpty)
+        sharedMemoryBytes = bytes
+        hasIPC = ipc
+        sharesDevices = own.isEmpty
       default: continue
       }
     }

@@ -273,7 +273,8 @@ import Testing
     host.settings.bridge.subnet = "172.27.0.0/20"
     let agent = host.agent()
     let new = try agent.attach("new", ports: [9001], tenant: "red")
-    let (oldServer, newServer) = (try Server(in: old.namespace), try Server(in: new.namespace))
+    let oldServer = try Server(in: old.namespace)
+    let newServer = try Server(in: new.namespace)
 
     #expect(try oldServer.isUnreachable(from: new.namespace, at: old.address, 80))
     #expect(try newServer.isUnreachable(from: old.namespace, at: new.address, 80))

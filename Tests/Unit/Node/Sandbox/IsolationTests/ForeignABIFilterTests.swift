@@ -51,7 +51,8 @@ struct FilterMachine {
       return FilterMachine(programs: filter.programs)
         .answer(number: call, architecture: architecture, arguments: [0, 0, 0, 0, 0, 0])
     }
-    let (allowed, refused): (UInt32, UInt32) = (0x7fff_0000, 0x5_0001)
+    let allowed: UInt32 = 0x7fff_0000
+    let refused: UInt32 = 0x5_0001
     #expect(try answer("ALLOW", otherwise: "ERRNO", Processor.host.own) == allowed)
     for architecture in [Processor.host.own] + (allowsForeignABI ? [Processor.host.foreign] : []) {
       #expect(try answer("ERRNO", otherwise: "ALLOW", architecture) == refused)
