@@ -160,15 +160,18 @@ bench.update.about = downtime of a single instance in an update, beside Nomad wi
 bench.update.needs = packages-docker $(BENCH_RELEASE) $(BENCH_NOMAD) $(DOCKERD)
 bench.update.run = Tests/Benchmarks/update.py $(BENCH_PROGRAMS) --nomad $(BENCH_NOMAD) --peers $(DOCKER_PEERS)
 
+# NEIGHBOURS='--setups strict --hogs cpu --rounds 3' shortens a run.
+NEIGHBOURS ?=
 bench.neighbours.about = a service's p99 latency beside each kind of hog, and on Nomad with Docker
 bench.neighbours.needs = packages-docker $(BENCH_RELEASE) $(BENCH_NOMAD) $(DOCKERD)
-bench.neighbours.run = Tests/Benchmarks/neighbours.py $(BENCH_PROGRAMS) --nomad $(BENCH_NOMAD) --peers $(DOCKER_PEERS)
+bench.neighbours.run = Tests/Benchmarks/neighbours.py $(BENCH_PROGRAMS) --nomad $(BENCH_NOMAD) --peers $(DOCKER_PEERS) $(NEIGHBOURS)
 
-bench.neighbours-v2.about = the same in a guest with cgroup v2; its times mean something only with V2_ACCEL=kvm
-bench.neighbours-v2.needs = $(bench.neighbours.needs) $(WHOLE_KERNEL)
-bench.neighbours-v2.run = GUEST_PACKAGES='$(PACKAGES.docker) python3 gcc libc6-dev e2fsprogs' \
+# Where AppArmor is on, dockerd starts no container without its tools.
+bench.neighbours-v2.about = the same in a guest with cgroup v2 and one core; without V2_ACCEL=kvm, its clock counts instructions
+bench.neighbours-v2.needs = $(bench.neighbours.needs) $(SMALL_KERNEL)
+bench.neighbours-v2.run = GUEST_ARGUMENTS=apparmor=0 GUEST_PACKAGES='$(PACKAGES.docker) python3 gcc libc6-dev e2fsprogs' \
   GUEST_FILES='Tests/Benchmarks $(BENCH_PROGRAMS) $(BENCH_NOMAD) $(DOCKER_PEERS)' \
-  $(IN_GUEST) $(WHOLE_KERNEL) $(HOSTS_FOLDER)/neighbours.log $(bench.neighbours.run) && tail -n 30 $(HOSTS_FOLDER)/neighbours.log
+  $(IN_GUEST) $(SMALL_KERNEL) $(HOSTS_FOLDER)/neighbours.log $(bench.neighbours.run)
 
 PACKAGES.limits := $(PACKAGES.docker) runsc
 bench.limits.about = what an enforced disk and gVisor add to a start, and that disk's throughput

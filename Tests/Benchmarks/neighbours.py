@@ -5,6 +5,7 @@ Each belongs to a namespace of its own. Serai is measured with default namespace
 Docker's do, and with the limits of docs/operate/teams.md, which enforce a disk's size. Needs root, cc, umoci and skopeo.
 """
 
+import argparse
 import contextlib
 import socket
 import statistics
@@ -30,6 +31,12 @@ TRAFFIC_LIMITS: dict[str, int] = {
     "DiskReadIOPS": 2000,
     "DiskWriteIOPS": 1000,
     "Connections": 2000,
+}
+# The column's title and the namespaces' limits, for each choice of --setups.
+SETUPS: dict[str, tuple[str, dict[str, Any]]] = {
+    "default": ("Serai", {}),
+    "strict": ("Serai, strict", {"Isolation": "strict", "TrafficLimits": TRAFFIC_LIMITS}),
+    "docker": ("Nomad with Docker", {}),
 }
 # The byte that asks the service for each kind of work.
 REQUESTS: dict[str, bytes] = {"computing": b"c", "synced write": b"w"}
@@ -107,28 +114,30 @@ def p99(request: bytes, seconds: float) -> float:
     return sorted(latencies)[len(latencies) * 99 // 100] * 1000
 
 
-def measure(program: Path, peers: Path, hogs: list[str], seconds: float, rounds: int, limits: dict[str, Any]) -> dict[str, list[float]]:
+def measure(program: Path, limits: dict[str, Any], options: argparse.Namespace) -> dict[str, list[float]]:
     """For each hog, and for none, the median over the rounds of the p99 of each kind of request on one orchestrator."""
-    with container_agent(program, peers) as agent:
+    with container_agent(program, options.peers) as agent:
         for namespace in ("pay", "shop"):
             agent.call("PUT", f"/v1/namespace/{namespace}", {"Name": namespace} | limits)
 
         service = neighbour_job("service", "pay", ["serve", SERVICE_PORT], ports=["service"])
         service["TaskGroups"][0]["Networks"] = [{"ReservedPorts": [{"Label": "service", "Value": SERVICE_PORT}]}]
+        if options.own_core:
+            service["TaskGroups"][0]["Tasks"][0]["Resources"] |= {"CPU": 0, "Cores": 1}
         agent.register(service)
         wait_for(agent, service, "running")
 
         def latencies() -> list[float]:
             time.sleep(WARM_UP_SECONDS)
-            return [p99(request, seconds) for request in REQUESTS.values()]
+            return [p99(request, options.seconds) for request in REQUESTS.values()]
 
         # Each round has every hog, so that a slow minute of the host spoils only one figure of each.
-        figures: dict[str, list[list[float]]] = {kind: [] for kind in (QUIET, *hogs)}
-        for number in range(1, rounds + 1):
+        figures: dict[str, list[list[float]]] = {kind: [] for kind in (QUIET, *options.hogs)}
+        for number in range(1, options.rounds + 1):
             figures[QUIET].append(latencies())
-            for kind in hogs:
+            for kind in options.hogs:
                 print(f"{program.name}: round {number}, {kind}", file=sys.stderr)
-                longest = int(len(REQUESTS) * seconds) + 60
+                longest = int(len(REQUESTS) * options.seconds) + 60
                 hog = neighbour_job(f"{kind}-{number}", "shop", ["hog", kind, longest, HOST, SINK_PORT])
                 agent.register(hog)
                 wait_for(agent, hog, "running")
@@ -145,29 +154,33 @@ def print_latencies(results: dict[str, dict[str, list[float]]]) -> None:
     print(f"cgroup v{2 if Path('/sys/fs/cgroup/cgroup.controllers').exists() else 1}\n")
     print(f"| hog | {' | '.join(columns)} |\n|---|{'---|' * len(columns)}")
 
-    for kind in results["Serai"]:
+    for kind in next(iter(results.values())):
         pairs = [pair for each in results.values() for pair in zip(each[kind], each[QUIET], strict=True)]
         cells = [f"{figure(value)} ms ({value / quiet:.1f} ×)" for value, quiet in pairs]
         print(f"| {kind} | {' | '.join(cells)} |")
 
 
 def main() -> None:
-    """Measures Serai, then Nomad if it is given."""
+    """Measures each setup in turn."""
     parser = argument_parser(__doc__)
     parser.add_argument("--peers", type=lambda path: Path(path).resolve(), required=True, help="unpacked docker packages")
     parser.add_argument("--seconds", type=float, default=3, help="for each round, hog and kind of request")
     parser.add_argument("--rounds", type=int, default=7)
     parser.add_argument("--hogs", nargs="+", choices=HOGS, default=list(HOGS))
+    parser.add_argument("--setups", nargs="+", choices=SETUPS, default=list(SETUPS))
+    parser.add_argument("--own-core", action="store_true", help="the service reserves a core instead of a share")
     arguments = parser.parse_args()
+    if "docker" in arguments.setups and not arguments.nomad:
+        parser.error("the setup docker needs --nomad: give it, or --setups default strict")
     enter_namespaces()
 
+    results: dict[str, dict[str, list[float]]] = {}
     with running_registry(arguments.peers), neighbour_program() as program:
         with daemon([program, "sink", str(SINK_PORT)], program.parent):
-            settings = (arguments.peers, arguments.hogs, arguments.seconds, arguments.rounds)
-            serai, strict = arguments.programs / "serai", {"Isolation": "strict", "TrafficLimits": TRAFFIC_LIMITS}
-            results = {"Serai": measure(serai, *settings, {}), "Serai, strict": measure(serai, *settings, strict)}
-            if arguments.nomad:
-                results["Nomad with Docker"] = measure(arguments.nomad, *settings, {})
+            for setup in arguments.setups:
+                title, limits = SETUPS[setup]
+                orchestrator = arguments.nomad if setup == "docker" else arguments.programs / "serai"
+                results[title] = measure(orchestrator, limits, arguments)
     print_latencies(results)
 
 

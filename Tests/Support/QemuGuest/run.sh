@@ -28,5 +28,5 @@ END
 # the host is, so no time limit has to change. That clock needs a machine with one processor.
 [ "${ACCEL:-}" = kvm ] || export ACCEL=tcg QEMU_OPTIONS="-icount shift=0 -rtc clock=vm"
 # At fixed addresses, the emulator translates a program once instead of at every start.
-export GUEST_ARGUMENTS="cgroup_no_v1=all norandmaps" GUEST_CPU=Westmere,+rdrand GUEST_MEMORY=${GUEST_MEMORY:-3072}
+export GUEST_ARGUMENTS="cgroup_no_v1=all norandmaps ${GUEST_ARGUMENTS:-}" GUEST_CPU=Westmere,+rdrand GUEST_MEMORY=${GUEST_MEMORY:-3072}
 "$here/boot.sh" "$work/root" "$kernel" "$work/files" v2 "$log" </dev/null
