@@ -76,6 +76,13 @@ public enum Proc {
     mounts(in: try Files.readText("/proc/thread-self/mountinfo", limit: 256 << 20))
   }
 
+  /// The mount that has the files of an absolute path without symbolic links.
+  public static func mount(holding path: String, among mounts: [MountInfo]) -> MountInfo? {
+    // Of several mounts on one path the last is visible.
+    let above = mounts.reversed().filter { $0.target == "/" || (path + "/").utf8.starts(with: ($0.target + "/").utf8) }
+    return above.max { $0.target.utf8.count < $1.target.utf8.count }
+  }
+
   /// The mounts in the text of a mountinfo file; lines that make no sense are left out.
   public static func mounts(in text: String) -> [MountInfo] {
     // Every start of a task reads the table, and splitting by characters is several times slower.

@@ -33,19 +33,30 @@ enum NodeSelector: String, CaseIterable, Sendable {
   case oldest = "oldest_create_index"
 }
 
-/// The dynamic volumes that a drain does not move, so that their data ends with their machine.
+/// The volumes and disks that a drain does not move, so that their data ends with their machine.
 private struct StayingVolumes {
-  /// The nodes that have one. They are removed late and not spared, since some pools have a scratch volume on every node.
+  /// The nodes that have such a dynamic volume. They are removed late and not spared, since some pools have a scratch volume on every node.
   let nodes: Set<Identifier>
-  /// The nodes that have one with a sticky claim. Its job could never run again without it.
+  /// The nodes that have a claimed volume or a required disk. Its job could never run again without it.
   let claimedNodes: Set<Identifier>
 
   init(_ state: StateReader) {
     let staying = state.hostVolumes.map(\.value.value).filter { !$0.migrate }
-    let claimed = Set(state.hostVolumeClaims.map(\.value.value.volumeID))
+    let claims = state.hostVolumeClaims.map(\.value.value).filter { claim in
+      guard let job = state.job(JobKey(claim.namespace, claim.jobID)) else { return false }
+      let mayRunAgain = job.spec.value.isLongRunning || job.status != .dead
+      return mayRunAgain && state.hostVolumes[claim.volumeID]?.value.migrate != true
+    }
+    let disks = state.disks.map(\.value.value).filter { disk in
+      guard let job = state.job(JobKey(disk.namespace, disk.jobID))?.spec.value, !job.runsOnEveryNode else {
+        return false
+      }
+      return job.requiresDisks(ofGroup: disk.group)
+        && state.allocation(disk.allocID)?.value.holdsMigratingDisk(state) == false
+    }
 
     nodes = Set(staying.map(\.nodeID))
-    claimedNodes = Set(staying.filter { claimed.contains($0.id) }.map(\.nodeID))
+    claimedNodes = Set(claims.compactMap { state.node(with: $0)?.id } + disks.map(\.nodeID))
   }
 }
 

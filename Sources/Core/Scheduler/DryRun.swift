@@ -121,7 +121,7 @@ public struct DryRun: Sendable {
     // A planned version that does not require the disk ends the wait.
     for record in state.allocations(ofJob: key) where !record.value.isTerminal {
       let group: String = record.value.groupName
-      guard let loss = record.value.missingDisk, job.spec.value.group(named: group)?.requiresData == true else {
+      guard let loss = record.value.missingDisk, job.spec.value.requiresDisks(ofGroup: group) else {
         continue
       }
       waits.add(.lostDisk(record, loss), to: group)

@@ -62,9 +62,6 @@ extension TaskGroup {
   /// The `max_parallel` of its `migrate` block. With 0 a drain could never begin.
   package var parallelMoves: Int { max(migrate?.maxParallel ?? 1, 1) }
 
-  /// Whether an instance finds its disk or its volume by its index.
-  package var hasDataForEachIndex: Bool { keepsData || volumes.values.contains(where: \.perAlloc) }
-
   /// Whether an allocation's replacement reads what that allocation has written.
   package var writesLastingData: Bool { keepsData || volumes.values.contains { !$0.readOnly } }
 
@@ -72,6 +69,13 @@ extension TaskGroup {
   package var leavesDataBehind: Bool {
     let isSticky = ephemeralDisk?.sticky == true && ephemeralDisk?.migrate != true
     return isSticky || volumes.values.contains { $0.type != "csi" && !$0.readOnly }
+  }
+}
+
+extension Job {
+  /// Whether an instance finds its disk or its volume by its index.
+  package func hasDataForEachIndex(in group: TaskGroup) -> Bool {
+    group.keepsData || group.volumes.values.contains(where: \.perAlloc) || !claimedVolumes(of: group).isEmpty
   }
 }
 

@@ -2,9 +2,58 @@ public import Codec
 public import Model
 
 extension StateReader {
-  /// The claims of a job's groups on sticky volumes.
+  /// The claims of a job's instances on host volumes, by group and index.
   public func hostVolumeClaims(of job: JobKey) -> [HostVolumeClaim] {
-    hostVolumeClaimsByJob[job]?.compactMap { hostVolumeClaims[$0.key]?.value } ?? []
+    let first = DiskKey(job, group: "", index: .min, scope: .none)
+    let instances = hostVolumeClaimsByInstance.from(first).prefix { $0.key.job == job }
+    return instances.flatMap { $0.value.compactMap { hostVolumeClaims[$0.key]?.value } }
+  }
+
+  func hostVolumeClaim(of job: JobKey, group: String, index: Int, on name: String) -> HostVolumeClaim? {
+    let ids = hostVolumeClaimsByInstance[DiskKey(job, group: group, index: index, scope: .none)]
+    return ids?.compactMap { hostVolumeClaims[$0.key]?.value }.first { $0.volumeName == name }
+  }
+
+  /// The claims that decide where an instance may run.
+  /// - Parameter group: of the version that is to be placed.
+  package func bindingClaims(of job: JobKey, group: TaskGroup, index: Int) -> [HostVolumeClaim] {
+    if hostVolumeClaims.isEmpty || group.volumes.isEmpty { return [] }
+    let claimed = claimedSources(of: job, group: group)
+
+    return group.volumes.sorted { $0.key < $1.key }.compactMap { _, request in
+      let name = request.source(forAllocation: index)
+      guard request.type != "csi", let claim = hostVolumeClaim(of: job, group: group.name, index: index, on: name)
+      else { return nil }
+      if request.sticky { return claim }
+
+      // The node may have reported the file system only after the claim was made.
+      let isShared = node(with: claim).map { isOnNetwork(volume: name, of: $0) } ?? false
+      return claimed.contains(request.source) && !isShared ? claim : nil
+    }
+  }
+
+  /// The same for all instances of a group.
+  package func bindingClaims(of job: JobKey, group: TaskGroup) -> [HostVolumeClaim] {
+    let indexes = Set(hostVolumeClaims(of: job).filter { $0.taskGroupName == group.name }.map(\.allocIndex))
+    return indexes.sorted().flatMap { bindingClaims(of: job, group: group, index: $0) }
+  }
+
+  /// The volumes that a group claims by default. The current version decides, also for an allocation of an earlier one.
+  func claimedSources(of key: JobKey, group: TaskGroup) -> [String] {
+    guard let job = job(key)?.spec.value else { return [] }
+    return job.claimedVolumes(of: job.group(named: group.name) ?? group).map(\.source)
+  }
+
+  /// The node that has a claimed volume; nil if that node has been removed.
+  package func node(with claim: HostVolumeClaim) -> Node? {
+    nodes[hostVolumes[claim.volumeID]?.value.nodeID ?? claim.nodeID]?.value
+  }
+
+  /// Whether a node's volume is taken to have the same files as those of its name on other nodes.
+  package func isOnNetwork(volume name: String, of node: Node) -> Bool {
+    // The plugin mkdir gives each volume a directory of its own, on whatever file system.
+    let dynamic = node.hostVolumes[name].flatMap { Identifier($0.id) }.flatMap { hostVolumes[$0]?.value }
+    return node.attributes[Node.networkAttribute(ofVolume: name)] != nil && dynamic?.isMovable != true
   }
 
   /// The allocations that have a volume mounted or are about to, stopping ones included.

@@ -175,9 +175,9 @@ public struct StateReader: Sendable {
     get { storage.tables.hostVolumesByDestination }
     _modify { yield &tables.hostVolumesByDestination }
   }
-  var hostVolumeClaimsByJob: OrderedTable<JobKey, IdentifierSet> {
-    get { storage.tables.hostVolumeClaimsByJob }
-    _modify { yield &tables.hostVolumeClaimsByJob }
+  var hostVolumeClaimsByInstance: OrderedTable<DiskKey, IdentifierSet> {
+    get { storage.tables.hostVolumeClaimsByInstance }
+    _modify { yield &tables.hostVolumeClaimsByInstance }
   }
   /// By namespace and path.
   public internal(set) var variables: OrderedTable<VariableKey, Shared<StoredVariable>> {

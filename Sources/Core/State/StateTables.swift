@@ -49,7 +49,7 @@ public import Model
   @usableFromInline var hostVolumes: OrderedTable<Identifier, Shared<DynamicHostVolume>> = .init()
   @usableFromInline var hostVolumeClaims: OrderedTable<Identifier, Shared<HostVolumeClaim>> = .init()
   var hostVolumesByDestination: OrderedTable<Identifier, IdentifierSet> = .init()
-  var hostVolumeClaimsByJob: OrderedTable<JobKey, IdentifierSet> = .init()
+  var hostVolumeClaimsByInstance: OrderedTable<DiskKey, IdentifierSet> = .init()
   @usableFromInline var variables: OrderedTable<VariableKey, Shared<StoredVariable>> = .init()
   @usableFromInline var signingKeys: OrderedTable<Identifier, Shared<StoredSigningKey>> = .init()
   @usableFromInline var meshAuthorities: OrderedTable<Identifier, Shared<MeshAuthority>> = .init()

@@ -204,11 +204,15 @@ private struct Churn {
 
   private func runJobs(_ name: String) async throws {
     let group = """
-      ephemeral_disk { sticky = true }
+      ephemeral_disk {
+        sticky   = true
+        required = false
+      }
       scaling { max = 2 }
       volume "data" {
-        type   = "host"
-        source = "\(name)"
+        type            = "host"
+        source          = "\(name)"
+        interchangeable = true
       }
       volume "remote" {
         type            = "csi"

@@ -105,13 +105,13 @@ import Testing
     }
   }
 
-  @Test func aTwinNeedsItsNodeAndIsWarnedOfWhereAJobCouldMistakeIt() async throws {
+  @Test func aTwinNeedsItsNodeAndIsNotTakenForTheVolumeThatAJobHasUsed() async throws {
     try await Scratch.with { scratch in
       let cluster = try await GrowingCluster(scratch)
       try await cluster.grow()
       let server = cluster.server
       let specification = "name = \"data\"\nplugin_id = \"mkdir\""
-      let warning = "2 nodes have a host volume \"data\""
+      let warning = "several nodes have a host volume \"data\""
       func plan(sticky: Bool) async throws -> String {
         let file = try scratch.write("plan.hcl", job("db", "exec sleep 600", sticky: sticky))
         let outcome = try await server.serai("job", "plan", file)
@@ -137,7 +137,14 @@ import Testing
       try await server.submit("db", job("db", "exec sleep 600"))
       let node = try #require(try await server.allocation(of: "db", being: "running").json["NodeID"]?.stringValue)
       let drain = try await server.serai("node", "drain", "-enable", "-yes", "-detach", node)
-      #expect(drain.code == 0 && drain.errors.contains(warning), "\(drain)")
+      #expect(drain.code == 0, "\(drain)")
+      try await server.shows("serai volume claim delete", in: "job", "status", "db")
+
+      let claim = try #require(try await server.get("/v1/volumes/claims").arrayValue?.first?["ID"]?.stringValue)
+      try await server.succeeds("volume", "claim", "delete", "-y", claim)
+      _ = try await server.allocation(of: "db", "runs on the twin") {
+        $0.status == "running" && $0.json["NodeID"]?.stringValue != node
+      }
     }
   }
 

@@ -62,7 +62,7 @@ import Testing
     try await Scratch.with { scratch in
       let agent = try Agent(scratch, .both)
       try await agent.start()
-      try await agent.submit("keeps", job("sticky = true\n required = true", version: "1"))
+      try await agent.submit("keeps", job("sticky = true", version: "1"))
       let old = try await agent.allocation(of: "keeps", being: "running")
       try await until("it has written") { try haveWritten([old.id], agent, old) }
 
@@ -111,28 +111,34 @@ import Testing
     }
   }
 
-  @Test func commandsNameTheDisksThatTheyGiveUp() async throws {
+  @Test func aStoppedJobKeepsItsDiskUntilThatIsGivenUp() async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)
-      func errors(_ arguments: String) async throws -> String {
-        let outcome = try await Operator(agent: agent).shell("serai \(arguments) 2>&1 >/dev/null")
-        return outcome.output
+      let file = try scratch.write("keeps.hcl", job("sticky = true", version: "1"))
+      for command in ["validate", "plan"] {
+        #expect("\(try await agent.serai("job", command, file))".contains("required = false"))
       }
-      try await agent.submit("keeps", job("sticky = true", version: "1"))
-      let first = try await agent.allocation(of: "keeps", "has its disk") { $0.status == "running" }
-      try await until("the disk is recorded") { try await agent.get("/v1/job/keeps/disks").arrayValue?.count == 1 }
+      try await agent.succeeds("job", "run", file)
+      let first = try await agent.allocation(of: "keeps", being: "running")
+      try await until("it has written") { try haveWritten([first.id], agent, first) }
 
-      #expect(try await errors("node drain -self -enable -dry-run").contains("start with an empty one: keeps."))
+      try await agent.stop("keeps")
+      try await agent.succeeds("system", "gc")
+      _ = try await agent.request(.get, "/v1/client/gc")
+      try await agent.succeeds("job", "start", "keeps")
+      let second = try await agent.allocation(of: "keeps", "runs again") { $0.id != first.id && $0.status == "running" }
+      try await until("both have written") { try haveWritten([first.id, second.id], agent, second) }
 
-      // Scaling is refused during a deployment. Without `-detach` the command waits for the one that it begins.
-      try await until("the job is deployed") {
-        try await agent.get("/v1/job/keeps/deployment")["Status"] == "successful"
+      let early = try await agent.serai("job", "recover-disk", "-empty", "keeps", second.id)
+      #expect(early.code == 1 && early.errors.contains("in use"), "\(early)")
+
+      try await agent.stop("keeps")
+      try await agent.succeeds("job", "recover-disk", "-empty", "keeps", second.id)
+      try await agent.succeeds("job", "start", "keeps")
+      let third = try await agent.allocation(of: "keeps", "runs a third time") {
+        ![first.id, second.id].contains($0.id) && $0.status == "running"
       }
-      #expect(try await errors("job scale keeps 2") == "")
-      #expect(try await errors("job scale -detach keeps 1").contains("scaled away give up their sticky disks"))
-
-      let stop = try await errors("job stop -detach keeps")
-      #expect(stop.contains("gives up its sticky disks") && stop.contains("[0] in allocation \(first.id.prefix(8))"))
+      try await until("it has begun anew") { try haveWritten([third.id], agent, third) }
       try await agent.stop("keeps")
     }
   }
@@ -222,10 +228,10 @@ import Testing
 
       try await agent.succeeds("operator", "snapshot", "restore", snapshot)
       try await until("the job waits for its disk") {
-        try await agent.get("/v1/job/keeps/health")["Reason"]?.stringValue?.contains("`required`") == true
+        try await agent.get("/v1/job/keeps/health")["Reason"]?.stringValue?.contains("recover-disk -empty") == true
       }
       #expect(try await agent.get("/v1/job/keeps/health")["WaitReason"] == "disk")
-      #expect(try await agent.serai("job", "why", "keeps").output.contains("`required`"))
+      #expect(try await agent.serai("job", "why", "keeps").output.contains("recover-disk -empty"))
 
       for isRequired in [true, false] {
         let next = job("sticky = true\n required = \(isRequired)", version: "1")
@@ -328,7 +334,7 @@ import Testing
         try Agent(scratch, .client(server: server.rpcPort), label: $0, ownCgroup: true)
       }
       try await clients[0].start()
-      try await server.submit("keeps", job("sticky = true\n migrate = true\n", version: "1"))
+      try await server.submit("keeps", job("migrate = true\n required = false", version: "1"))
       let old = try await server.allocation(of: "keeps", being: "running")
       try await clients[1].start()
       try await clients[0].kill()
@@ -358,7 +364,7 @@ import Testing
         trap 'until [ -e /alloc/data/go ]; do sleep 0.1; done; exit' INT TERM
         echo $NOMAD_ALLOC_ID >>/alloc/data/starts; sleep 600 & wait
         """
-      let group = "ephemeral_disk { migrate = true }\nupdate { max_parallel = 0 }"
+      let group = "ephemeral_disk {\nmigrate = true\nrequired = false\n}\nupdate { max_parallel = 0 }"
       try await server.submit("keeps", shellJob("keeps", script: script, group: group, task: "kill_timeout = \"30s\""))
       let old = try await server.allocation(of: "keeps", being: "running")
       try await until("it has written") { try starts(clients[0], old, "alloc/data") == [old.id] }
@@ -390,9 +396,9 @@ import Testing
       let client = try Agent(scratch, .client(server: server.rpcPort), label: "client")
       try await client.start()
 
-      try await server.submit("keeps", job("migrate = true\n required = true", version: "1"))
+      try await server.submit("keeps", job("migrate = true", version: "1"))
       _ = try await server.allocation(of: "keeps", being: "running")
-      let next = try scratch.write("next.hcl", job("migrate = true", version: "1"))
+      let next = try scratch.write("next.hcl", job("migrate = true\n required = false", version: "1"))
       try await until("the plan has no warning") {
         try await !server.serai("job", "plan", next).output.contains("are given up")
       }

@@ -92,6 +92,7 @@ struct RollingUpgradeTests {
       for (workload, owners) in zip(workloads, owners) { try await restartAndReplace(workload, keeping: owners) }
       try await expectLiveTasks(workloads, "restarted")
       try await server.stop("moving")
+      try await server.succeeds("job", "stop", "-detach", "-purge", "moving")
       try await removeEverything(workloads, cluster)
     }
   }
@@ -268,6 +269,9 @@ struct RollingUpgradeTests {
     try await server.stop("plugin")
 
     let ids = try await server.get("/v1/allocations").arrayValue?.map { Allocation($0).id } ?? []
+
+    // A stopped job keeps its sticky disks.
+    for job in workloads.flatMap(\.stateful) { try await server.succeeds("job", "stop", "-detach", "-purge", job) }
     var left = ""
     try await until("nothing is left", every: .seconds(1), orSay: { left }) {
       for node in try await server.get("/v1/nodes").arrayValue ?? [] {

@@ -171,7 +171,7 @@ import Testing
         """
         trap 'while [ -e /data/hold ]; do sleep 0.05; done; exit' INT TERM
         printf '%s,' ${node.unique.name} >>/data/starts; sleep 600 & wait
-        """, "ephemeral_disk { sticky = true }")
+        """, "ephemeral_disk {\n sticky = true\n required = false\n}")
 
       try await submit(
         "tied", "exec sleep 600", "constraint {\n attribute = \"${node.unique.name}\"\n value = \"one\"\n}")
@@ -195,7 +195,7 @@ import Testing
       try await user.expect("serai volume move -cancel data; rm \(cluster.path(on: 0))/hold")
       try await expectStarts("one,one,", on: 0)
 
-      try await user.expect("serai volume move -node two data", says: "start with an empty one: app.")
+      try await user.expect("serai volume move -node two data")
       try await expectStarts("one,one,two,", on: 1)
       #expect(cluster.clients[1].logText.contains("incremental=true"))
 

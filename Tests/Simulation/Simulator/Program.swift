@@ -81,6 +81,7 @@ private func usage() -> Int32 {
            serai-sim --combined [--seed N | --seeds A..B | FILE...] [--rule NAME] [--trace] [--verbose] [--print]
            serai-sim search DEPTH [rolling | canary | autoRevert | system | systemCanary [NODES]]
            serai-sim scenario [--seed N] [--seconds S] [--nodes N] [--program PATH] [--without FEATURE,...]
+                              [--agents serai|nomad]
            serai-sim check HISTORY [--unsettled]
       --combined    all features together, checked against the promises
       --rule NAME   shrink every scenario that breaks this rule, also if that is a known failure

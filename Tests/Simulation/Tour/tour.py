@@ -47,7 +47,7 @@ def prepare_round(options: argparse.Namespace, seed: int, folder: Path) -> None:
 
     seconds = max(1, OPERATION_SECONDS * min(options.seconds, ROUND_SECONDS) // ROUND_SECONDS)
     command = [options.programs / "serai-sim", "scenario", "--seed", seed, "--seconds", seconds]
-    command += ["--nodes", NODES, "--program", folder / "task"]
+    command += ["--nodes", NODES, "--program", folder / "task", "--agents", "nomad" if options.nomad else "serai"]
     command += ["--without", ",".join(NOT_PLAYED + (NOT_ON_NOMAD if options.nomad else []))]
     generated = subprocess.check_output(list(map(str, command)))
 

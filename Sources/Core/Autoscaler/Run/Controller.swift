@@ -211,7 +211,7 @@ struct Controller: Sendable {
     let ranked = target.removals(Policy.largestCount, status, state, servers: situation.servers)
     if ranked.isEmpty {
       let none =
-        "no node can be removed (it must be ready, eligible, outside of deployments, without a sticky volume that cannot "
+        "no node can be removed (it must be ready, eligible, outside of deployments, without a sticky volume or disk that cannot "
         + "migrate, matched to an instance and allowed by \(target.selector.rawValue))"
       return wait(decision, because: none, situation)
     }

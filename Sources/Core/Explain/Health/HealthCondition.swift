@@ -46,8 +46,9 @@ extension StoredAllocation {
     case .notStarted(let task, _): TaskFailure.delay(of: self)?.reason.firstLine ?? "task \"\(task)\" has not started"
     case .lacksDisk(let loss) where loss.cause == .missing:
       "\(name) waits for its disk: \(loss.clause); after a restore, the job's status lists its rescued disks; "
-        + WaitWords.givingUpDisk
-    case .lacksDisk(let loss): "\(name) waits for its disk: \(loss.clause); \(WaitWords.givingUpDisk)"
+        + WaitWords.givingUp(diskOf: loss.allocID, in: jobKey)
+    case .lacksDisk(let loss):
+      "\(name) waits for its disk: \(loss.clause); " + WaitWords.givingUp(diskOf: loss.allocID, in: jobKey)
     case .refusesResize: "\(name) could not be resized in place, and keeps its earlier size until it is replaced"
     case .mainTasksEnded: "its main tasks have ended"
     case .replacesFailing(let failure): "it replaces allocations that keep failing: \(failure.sentence)"

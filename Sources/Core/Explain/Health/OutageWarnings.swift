@@ -15,7 +15,8 @@ extension Job {
 extension StoredJob {
   /// Returns a warning if a lower count stops a healthy instance and keeps one that is not.
   package func warning(aboutScaling name: String, to count: Int, _ state: StateReader) -> String? {
-    guard spec.value.type == .service, let group = spec.value.group(named: name), group.hasDataForEachIndex,
+    guard spec.value.type == .service, let group = spec.value.group(named: name),
+      spec.value.hasDataForEachIndex(in: group),
       (1..<max(group.count ?? 1, 1)).contains(count)
     else { return nil }
 

@@ -101,7 +101,7 @@ struct RequirementWords {
     case .capability(let access, let attachment): self = missing(" with the capability \(access), \(attachment)")
     case .unwritten: self.init(.volume, needs: "\(volume) without another writer", .have, "a writer on it already")
     case .claimed(let id):
-      let text: String = "sticky \(volume) with the id \(id)"
+      let text: String = "sticky \(volume)" + (id.isNone ? "" : " with the id \(id)")
       self.init(.volume, text, Shortfall(needs: "its \(text)", .lack, "that volume"))
     }
   }

@@ -8,7 +8,7 @@ extension SchedulingResult {
   /// By group.
   public var waitCodes: [String: WaitCode] { waits.byGroup.compactMapValues { $0.first?.code } }
 
-  /// What keeps groups waiting, as far as the figures of failed placements do not tell it, and volumes that they could mistake.
+  /// What keeps groups waiting, as far as the figures of failed placements do not tell it, and the data that they would wait for.
   /// - Parameter namesJobs: whether the reader may know the other jobs of the namespace.
   public func warnings(in state: StateReader, namesJobs: Bool) -> [String] {
     guard let job = state.job(JobKey(plan.namespace, plan.jobID)) else { return [] }
@@ -29,8 +29,8 @@ extension SchedulingResult {
       return ofMissing.map { "not all of group \"\(group)\" starts at once: \($0)" }
         + ofPlaced.map { "group \"\(group)\": \($0)" }
     }
-    let ofDisks: [String] = plan.stickyDiskWarnings(of: job.spec.value, state)
-    return waiting + ofDisks + job.spec.value.taskGroups.flatMap { $0.twinVolumeWarnings(in: job.spec.value, state) }
+    let spec: Job = job.spec.value
+    return waiting + (spec.hasSafeDefaults ? spec.diskWaitNotes + spec.volumeWaitNotes(in: state) : [])
   }
 
   /// Why a group has found no node to move to; nil if it has.

@@ -10,7 +10,10 @@ struct WaitWords {
   /// The default `job_max_priority`. No advice goes beyond it.
   private static let highestPriority: Int = 100
   static let afterRefusal: String = "it is tried again within a minute. This is a bug in Serai, please report it"
-  static let givingUpDisk: String = "to start without the data, remove `required` from ephemeral_disk"
+  static func givingUp(diskOf holder: Identifier, in job: JobKey) -> String {
+    "to start without the data, run `serai job recover-disk -empty \(job.asCommandTarget) \(holder)`, "
+      + "or set `required = false` in ephemeral_disk"
+  }
 
   let job: StoredJob
   let state: StateReader
@@ -50,6 +53,7 @@ struct WaitWords {
   /// Whether what the nodes lack is all that there is to say.
   func isToldByNodes(_ reason: WaitReason) -> Bool {
     switch reason {
+    case .resources(let shortage) where shortage.claim != nil, .volume(let shortage) where shortage.claim != nil: false
     case .resources: true
     case .constraints(let shortage): closedNode(of: shortage) == nil
     case .volume(let shortage): shortage.unofferedVolume(state) == nil
@@ -76,8 +80,9 @@ struct WaitWords {
       "it waits for its quota \"\(shortage.quota)\": the free \(listed(shortage.excess.map(\.resource))) "
         + "\(shortage.excess.count == 1 ? "is" : "are") reserved for \(name(of: holder))"
     case .reserved(let reservation, let node, _): reserved(reservation, on: node)
-    case .resources(let shortage), .constraints(let shortage): lack(shortage, of: group)
-    case .volume(let shortage): shortage.unofferedVolume(state).map(unoffered) ?? lack(shortage, of: group)
+    case .resources(let shortage), .constraints(let shortage): tied(shortage, of: group) ?? lack(shortage, of: group)
+    case .volume(let shortage):
+      shortage.unofferedVolume(state).map(unoffered) ?? tied(shortage, of: group) ?? lack(shortage, of: group)
     case .disk(let disk, let shortage): pinned(by: disk, shortage, of: group)
 
     case .delay(let allocation, let due): delay(of: allocation.value, until: due)
@@ -170,20 +175,32 @@ struct WaitWords {
 
   private func pinned(by disk: InstanceDisk, _ shortage: Shortage, of group: String) -> String {
     let start: String = "the disk of \(disk.jobID).\(disk.group)[\(disk.index)] is on node \"\(disk.nodeName)\""
-    guard job.spec.value.group(named: disk.group)?.requiresData == true else {
+    guard job.spec.value.requiresDisks(ofGroup: disk.group) else {
       return start + ", where an earlier allocation is still stopping"
     }
 
     let node: Node? = state.node(disk.nodeID)?.value
-    guard node?.status == .ready else { return "\(start), which is not ready; bring it back, or, \(Self.givingUpDisk)" }
+    let remedy: String = node?.status == .ready ? "to take the data elsewhere, set `migrate`;" : "bring it back, or,"
+    return "\(start), \(obstacle(on: node, shortage, of: group)); \(remedy) "
+      + Self.givingUp(diskOf: disk.allocID, in: job.key)
+  }
 
-    let obstacle: String =
-      if node?.schedulingEligibility != .eligible {
-        "which is ineligible"
-      } else {
-        "which cannot take it (\(lack(shortage, of: group)))"
-      }
-    return "\(start), \(obstacle); to take the data elsewhere, set `migrate`; \(Self.givingUpDisk)"
+  /// Nil unless a claim keeps the instance from volumes of the same name.
+  private func tied(_ shortage: Shortage, of group: String) -> String? {
+    guard let claim = shortage.claim else { return nil }
+
+    let node: Node? = state.node(with: claim)
+    let place: String = node.map { "node \"\($0.name)\"" } ?? "a removed node"
+    return "the data of \(claim.jobID).\(claim.taskGroupName)[\(claim.allocIndex)] is in the sticky host volume "
+      + "\"\(claim.volumeName)\" on \(place), \(obstacle(on: node, shortage, of: group)); to start without the data, run "
+      + "`serai volume claim delete -y \(commandTarget(claim.id.description, in: claim.namespace))`"
+  }
+
+  /// Why the node with an instance's data does not run it.
+  private func obstacle(on node: Node?, _ shortage: Shortage, of group: String) -> String {
+    guard let node, node.status == .ready else { return "which is not ready" }
+    guard node.schedulingEligibility == .eligible else { return "which is ineligible" }
+    return "which cannot take it (\(lack(shortage, of: group)))"
   }
 
   private func mayName(_ other: JobKey) -> Bool { namesJobs && other.namespace == job.key.namespace }

@@ -85,6 +85,4 @@ public struct DiskLoss: Record {
 extension TaskGroup {
   /// Whether its instances have disks that outlive their allocations.
   public var keepsData: Bool { ephemeralDisk?.keepsData == true }
-  /// Whether its instances wait for their data instead of starting without it.
-  public var requiresData: Bool { ephemeralDisk?.required == true }
 }

@@ -8,7 +8,7 @@ extension Job {
   /// The edition that new versions get. It needs log format 7.
   public static let newestEdition: Int = 1
 
-  /// Whether the version was admitted under edition 1 or later: its templates wait for missing keys.
+  /// Whether the version was admitted under edition 1 or later: its templates wait for missing keys, and its instances for their data.
   public var hasSafeDefaults: Bool { edition >= 1 }
 
   /// The job as edition 0 stores it.
@@ -32,6 +32,7 @@ extension TaskGroup {
     for task in tasks.indices {
       for template in tasks[task].templates.indices { group.tasks[task].templates[template].printsMissingKeys = false }
     }
+    for name in volumes.keys { group.volumes[name]?.isInterchangeable = false }
     return group
   }
 }

@@ -14,7 +14,8 @@ extension Job {
 
   /// Whether an instance of a group may run on two nodes while it is replaced.
   public func allowsOverlap(in group: TaskGroup) -> Bool {
-    guard type == .service, group.ephemeralDisk?.migrate != true, !group.requiresData, !group.hasSingleWriterVolume
+    guard type == .service, group.ephemeralDisk?.migrate != true, !requiresDisks(of: group),
+      !group.hasSingleWriterVolume
     else { return false }
     return group.migrate?.overlap ?? (rollingUpdate(of: group)?.canary ?? 0 > 0)
   }

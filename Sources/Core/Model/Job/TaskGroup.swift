@@ -103,7 +103,8 @@ public struct EphemeralDisk: Record {
   public var migrate: Bool?
   /// MiB reserved on the node, 300 by default; not enforced as a limit.
   public var sizeMB: Int?
-  /// An instance waits for its data instead of starting without it.
+  /// An instance waits for its data instead of starting without it. `Job.requiresDisks` has the default. Nomad's tools do not
+  /// know the field and never send it, so `false` is always meant.
   public var required: Bool?
 
   /// `migrate` implies `sticky`.

@@ -20,6 +20,9 @@ public struct VolumeRequest: Record {
   @Indirect public var mountOptions: CSIMountOptions?
   /// The allocation's index is appended to `source`: one volume for each.
   public var perAlloc = false
+  /// A writer may move to any host volume of that name. Nomad's tools send `false` for a `Sticky` that is not set, so that field
+  /// cannot say it.
+  public var isInterchangeable: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -41,6 +44,7 @@ public struct VolumeRequest: Record {
     v.field(7, "AttachmentMode", &attachmentMode)
     v.field(8, "MountOptions", &_mountOptions)
     v.field(9, "PerAlloc", &perAlloc)
+    v.field(280, "Interchangeable", &isInterchangeable.absentIfFalse, .omitEmpty)
   }
 }
 

@@ -147,7 +147,7 @@ public struct HostVolumeAccess: Record {
   }
 }
 
-/// Ties one allocation number of a group with a `sticky` volume to the volume that it got first.
+/// Ties one allocation number of a group to the host volume that it got first.
 public struct HostVolumeClaim: Record {
   /// For deleting it.
   public var id: Identifier = .none
@@ -159,8 +159,10 @@ public struct HostVolumeClaim: Record {
   public var taskGroupName: String = ""
   /// The latest allocation that has had the volume.
   public var allocID: Identifier = .none
-  /// The volume.
+  /// The volume, if it is a dynamic one.
   public var volumeID: Identifier = .none
+  /// The node, if the volume is one of its configuration. Not in Nomad's API.
+  public var nodeID: Identifier = .none
   /// The volume's name.
   public var volumeName: String = ""
   /// The number in the allocation's name. Not in Nomad's API.
@@ -185,5 +187,11 @@ public struct HostVolumeClaim: Record {
     v.field(8, "AllocIndex", &allocIndex)
     v.field(9, "CreateIndex", &createIndex)
     v.field(10, "ModifyIndex", &modifyIndex)
+    v.field(281, "NodeID", &nodeID, .omitEmpty)
+  }
+
+  /// Whether the volume that a node offers under the claim's name is the claimed one.
+  public func isMet(on node: Node) -> Bool {
+    volumeID.isNone ? node.id == nodeID : node.hostVolumes[volumeName]?.id == volumeID.description
   }
 }

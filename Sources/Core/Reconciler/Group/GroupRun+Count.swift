@@ -95,7 +95,7 @@ extension GroupRun {
   /// A lower count removes what is worth least first. Where data belongs to an index, it removes exactly the highest ones: a high
   /// index that stayed would come back under the free low one, with other data.
   private func worth(of member: Member) -> Int {
-    if goal.isLongRunning, goal.group.hasDataForEachIndex { return 0 }
+    if goal.isLongRunning, goal.job.hasDataForEachIndex(in: goal.group) { return 0 }
     guard let holder = member.liveHolder else { return member.holder.map(goal.isDone) == true ? 5 : 0 }
 
     if holder.isCutOff || holder.isForcedToMove || holder.isDown { return 1 }

@@ -175,7 +175,8 @@ struct GarbageCollection {
       if state.allocations(onNode: id).contains(where: { !$0.value.isClientTerminal }) { continue }
       // The disks of system jobs go with their node, which may only be rebooting.
       let hasDisk: Bool = state.allocations(onNode: id).lazy.map(\.value).contains {
-        $0.retainsDisk && (age < configuration.nodeGCThreshold.count || $0.group?.requiresData == true)
+        $0.retainsDisk
+          && (age < configuration.nodeGCThreshold.count || $0.job.value.requiresDisks(ofGroup: $0.groupName))
       }
       if hasDisk { continue }
       // Removing the node would release the claim, and only an operator can know that the node is off.

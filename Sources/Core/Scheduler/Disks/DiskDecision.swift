@@ -9,6 +9,7 @@ import State
 /// 3. Any other heir starts only once it is recorded as the holder. So a source is released only when its copy is durable, and
 ///    no task writes to a copy that the servers do not know.
 /// 4. An heir starts empty only for a `DiskLoss`, and never if its group requires the data.
+/// 5. A required disk outlasts a stop of its job and a lower count; see `Job.keepsIdleDisks`.
 struct DiskDecision {
   /// Nil if the instance has none, or has ended.
   private(set) var disk: InstanceDisk?
@@ -96,9 +97,10 @@ struct DiskDecision {
     disk = next
   }
 
-  /// Whether the instance goes on, and keeps its data.
+  /// Whether the instance keeps its data.
   private var isWanted: Bool {
-    guard let holder, !job.isStopped else { return false }
+    let isKeptIdle: Bool = job.spec.value.keepsIdleDisks(ofGroup: key.group.text)
+    guard let holder, !job.isStopped || isKeptIdle else { return false }
 
     // An update that drops the disk may still fail.
     guard group?.keepsData == true || ([holder] + live).contains(where: { $0.group?.keepsData == true }) else {
@@ -107,12 +109,13 @@ struct DiskDecision {
     if !live.isEmpty { return true }
     guard let group, !hasFinishedWork(holder) else { return false }
 
-    if job.spec.value.runsOnEveryNode { return key.index < group.count ?? 1 && state.node(key.scope) != nil }
+    let hasPlace: Bool = key.index < group.count ?? 1 || isKeptIdle
+    if job.spec.value.runsOnEveryNode { return hasPlace && state.node(key.scope) != nil }
     if !key.scope.isNone { return state.deployment(key.scope)?.value.isActive == true }
 
     // A lower count can keep a high index, and that is rescheduled like any other.
     let mayBeReplaced: Bool = allocations.last.map { !$0.isServerTerminal && $0.runs(job.spec.value) } ?? false
-    return key.index < group.count ?? 1 || mayBeReplaced
+    return hasPlace || mayBeReplaced
   }
 
   private func hasFinishedWork(_ holder: StoredAllocation) -> Bool {
@@ -121,7 +124,8 @@ struct DiskDecision {
 
     // Such work is meant to resume from its data, whatever has cut it short. A new version is often how it gets to resume: with
     // a higher priority, more attempts or more memory.
-    let resumesFromData: Bool = holder.checkpointRule != nil || holder.group?.requiresData == true
+    let resumesFromData: Bool =
+      holder.checkpointRule != nil || holder.job.value.requiresDisks(ofGroup: holder.groupName)
     if resumesFromData, !holder.hasSucceeded { return false }
 
     // The earlier version goes on while a dependency holds the current version back.
@@ -163,7 +167,7 @@ struct DiskDecision {
     }
 
     // The current version decides, so that an operator can give the data up by changing the job.
-    let waits: Bool = obstacle != nil && group?.requiresData == true
+    let waits: Bool = obstacle != nil && job.spec.value.requiresDisks(ofGroup: key.group.text)
     var order: DiskOrder = waits ? DiskOrder(.wait) : DiskOrder(.create, generation: nextGeneration)
     order.loss = obstacle
 

@@ -13,7 +13,7 @@ extension SchedulingRun {
   /// The disk that ties a placement to its node; nil if the placement may go elsewhere.
   func pinningDisk(for request: PlacementRequest, of group: TaskGroup) -> InstanceDisk? {
     guard group.ephemeralDisk?.migrate != true, let disk = disk(for: request, of: group) else { return nil }
-    if job?.value.group(named: group.name)?.requiresData == true { return disk }
+    if job?.value.requiresDisks(ofGroup: group.name) == true { return disk }
     guard columns.slot(of: disk.nodeID).map(columns.isCandidate) == true else { return nil }
 
     // A hand-over that has failed, as into a smaller size, must not turn into an empty start elsewhere.

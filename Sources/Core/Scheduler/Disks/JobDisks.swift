@@ -41,18 +41,24 @@ extension DiskChange {
   package init(storing disk: InstanceDisk) {
     self.init()
     disks = [disk]
+    give(DiskOrder(.use), to: disk.allocID)
+  }
 
-    var addressed = AddressedDiskOrder()
-    addressed.allocation = disk.allocID
-    addressed.order = DiskOrder(.use)
-    orders = [addressed]
+  /// Leaves a disk to garbage collection, so that its instance starts empty. The holder must have ended.
+  package init(givingUp disk: InstanceDisk) {
+    self.init()
+    removed = [disk]
+    give(DiskOrder(.release), to: disk.allocID)
   }
 
   private mutating func give(_ order: DiskOrder?, to allocation: StoredAllocation) {
     guard let order, order != allocation.diskOrder else { return }
+    give(order, to: allocation.id)
+  }
 
+  private mutating func give(_ order: DiskOrder, to allocation: Identifier) {
     var addressed: AddressedDiskOrder = .init()
-    addressed.allocation = allocation.id
+    addressed.allocation = allocation
     addressed.order = order
     orders.append(addressed)
   }
@@ -68,8 +74,11 @@ extension StoredAllocation {
       return false
     }
     guard let job = state.job(jobKey), !job.spec.value.runsOnEveryNode else { return false }
+    guard let group = job.spec.value.group(named: groupName), group.ephemeralDisk?.migrate == true else { return false }
 
-    let goesOn: Bool = job.spec.value.isLongRunning || job.status != .dead
-    return goesOn && job.spec.value.group(named: groupName)?.ephemeralDisk?.migrate == true
+    // Only a new allocation fetches a disk, so an idle one stays until its instance runs again.
+    let isScaledAway: Bool = isTerminal && disk.index >= group.count ?? 1 && disk.movingTo.isNone
+    if job.isStopped || isScaledAway { return false }
+    return job.spec.value.isLongRunning || job.status != .dead
   }
 }

@@ -19,10 +19,10 @@ struct GroupRequirement: Sendable {
   let volumes: [VolumeRequest]
   /// Those of the volumes that may be written to.
   let writtenVolumes: [VolumeRequest]
-  /// Those that depend on the allocation's number: by their names, or by claims.
-  let volumesPerAllocation: [VolumeRequest]
-  /// The claims on the group's sticky volumes, where placements are made.
-  var stickyClaims: [HostVolumeClaim] = []
+  /// Those that depend on the allocation's number: by their names, or because a claim shuts other numbers out.
+  var volumesPerAllocation: [VolumeRequest]
+  /// The claims that may shut other instances out, where placements are made.
+  var claims: [HostVolumeClaim] = []
   let namespace: String
   let grants: GrantRequirement
   let group: TaskGroup
@@ -59,7 +59,7 @@ struct GroupRequirement: Sendable {
     drivers = Array(Set(group.tasks.map(\.driver))).sorted()
     javaVersions = group.tasks.compactMap(JavaVersion.init(of:))
     writtenVolumes = volumes.filter { VolumeClaim($0, index: 0) != nil }
-    volumesPerAllocation = volumes.filter { $0.perAlloc || $0.sticky }
+    volumesPerAllocation = volumes.filter(\.perAlloc)
     namespace = job.namespace ?? "default"
     diskGeometry = DiskGeometry(of: group)
     isStrict = state?.namespace(namespace)?.value.isStrict == true

@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Reconciler
 import State
 
 /// Whether a node has the host volumes that a group asks for.
@@ -12,20 +13,29 @@ extension GroupRequirement {
     }
   }
 
+  /// Keeps instances off the volumes that admit one writer and are claimed by another instance. The instances of batch work
+  /// take turns on such a volume unless it is `sticky`, and an instance that is scaled away does not need it.
+  mutating func respectClaims(of job: JobKey, _ state: StateReader) {
+    let exclusive: [VolumeRequest] = volumes.filter {
+      !$0.perAlloc && VolumeClaim($0, index: 0)?.isExclusive == true && ($0.sticky || !isBatch)
+    }
+    if exclusive.isEmpty { return }
+
+    claims = state.bindingClaims(of: job, group: group).filter { claim in
+      exclusive.contains { $0.source == claim.volumeName && ($0.sticky || claim.allocIndex < count) }
+    }
+    if !claims.isEmpty { volumesPerAllocation += exclusive }
+  }
+
   /// Why the allocation with this number cannot have a volume on a node, as metrics name it.
   func obstacle(to volume: VolumeRequest, forAllocation index: Int, on node: Node) -> String? {
     let name: String = volume.source(forAllocation: index)
     guard finds(volume, named: name, on: node) else { return "missing compatible host volumes" }
-    guard volume.sticky else { return nil }
-    let offered: Identifier? = node.hostVolumes[name].flatMap { Identifier($0.id) }
-    let claims: [HostVolumeClaim] = stickyClaims.filter { $0.volumeName == name }
-    if let own = claims.first(where: { $0.allocIndex == index }) {
-      return own.volumeID == offered ? nil : "sticky host volume is on another node"
-    }
+
     // Taking it would lock out the allocation that has its data there.
-    let isTaken: Bool =
-      VolumeClaim(volume, index: 0)?.isSingleWriter == true && claims.contains { $0.volumeID == offered }
-    return isTaken ? "sticky host volume is claimed" : nil
+    guard VolumeClaim(volume, index: 0)?.excludesWriters(on: node) == true else { return nil }
+    let owners: [Int] = claims.filter { $0.volumeName == name && $0.isMet(on: node) }.map(\.allocIndex)
+    return owners.isEmpty || owners.contains(index) ? nil : "sticky host volume is claimed"
   }
 
   /// What a node lacks where `finds` is false.
@@ -40,19 +50,41 @@ extension GroupRequirement {
       attachment: volume.attachmentMode.isEmpty ? "file-system" : volume.attachmentMode)
   }
 
-  /// A claim whose allocation waits for its volume, if the node has the volume of no such claim.
+  /// A claim whose allocation waits for its volume, if the node has only other volumes of that name.
   func unmetClaim(on node: Node, of job: Job, _ state: StateReader) -> HostVolumeClaim? {
-    let waiting: [HostVolumeClaim] = state.hostVolumeClaims(of: JobKey(namespace, job.id)).filter { claim in
-      claim.taskGroupName == groupName && claim.allocIndex < count
-        && volumes.contains { $0.sticky && $0.source == claim.volumeName }
-        && state.allocation(claim.allocID)?.value.isTerminal != false
+    let waiting: [HostVolumeClaim] = state.bindingClaims(of: JobKey(namespace, job.id), group: group).filter { claim in
+      claim.allocIndex < count && state.allocation(claim.allocID)?.value.isTerminal != false
     }
-    return waiting.contains { node.hostVolumes[$0.volumeName]?.id == $0.volumeID.description } ? nil : waiting.first
+    return waiting.contains { $0.isMet(on: node) } ? nil : waiting.first { node.hostVolumes[$0.volumeName] != nil }
   }
 
   func finds(_ volume: VolumeRequest, named name: String, on node: Node) -> Bool {
     guard volume.type != "csi", let offered = node.hostVolumes[name] else { return false }
     guard offered.id.isEmpty else { return offered.access?.admits(volume, namespace: namespace) == true }
     return volume.readOnly || volume.accessMode == "single-node-reader-only" || !offered.readOnly
+  }
+}
+
+extension SchedulingRun {
+  /// Removes the nodes that have another volume under the name of one that the instance has claimed.
+  /// - Returns: those nodes, for the figures of the placement, and a claim that has removed any.
+  func excludeByClaims(_ candidates: inout [Int32], for request: PlacementRequest, of group: TaskGroup)
+    -> (nodes: [(slot: Int, reason: String)], claim: HostVolumeClaim?)
+  {
+    var excluded: [(slot: Int, reason: String)] = []
+    var decisive: HostVolumeClaim?
+
+    for claim in state.bindingClaims(of: key, group: group, index: request.nameIndex) {
+      candidates.removeAll { slot in
+        guard let node = columns.nodes[Int(slot)]?.value, node.hostVolumes[claim.volumeName] != nil,
+          !claim.isMet(on: node)
+        else { return false }
+
+        excluded.append((Int(slot), "sticky host volume is on another node"))
+        decisive = decisive ?? claim
+        return true
+      }
+    }
+    return (excluded, decisive)
   }
 }

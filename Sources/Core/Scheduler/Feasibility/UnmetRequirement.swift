@@ -32,6 +32,7 @@ package enum UnmetRequirement: Hashable {
     case present, writable, unwritten
     case ready(inNamespace: String)
     case capability(access: String, attachment: String)
+    /// With the id of a dynamic volume.
     case claimed(Identifier)
   }
 

@@ -107,6 +107,7 @@ extension SchedulingRun {
     func hasOwnNode(_ request: PlacementRequest) -> Bool {
       onlyNode(for: request, of: group) != nil || request.allowedNodes != nil
         || keptDisk(for: request, of: group) != nil
+        || !state.bindingClaims(of: key, group: group, index: request.nameIndex).isEmpty
     }
     let targeted: [PlacementRequest] = requests.filter(hasOwnNode)
     guard !targeted.isEmpty else { return batchesByCSIVolumes(requests, of: group) }
@@ -142,12 +143,13 @@ extension SchedulingRun {
     }
 
     var requirement = GroupRequirement(job: spec.value, group: group, state)
-    requirement.stickyClaims = state.hostVolumeClaims(of: key).filter { $0.taskGroupName == group.name }
+    requirement.respectClaims(of: key, state)
     let selection = NodeSelection(spec.value, columns)
     var candidates = selection.slots(columns)
     if let target = onlyNode(for: requests[0], of: group) { candidates.removeAll { columns.ids[Int($0)] != target } }
     if let allowed = requests[0].allowedNodes { candidates.removeAll { !allowed.contains(columns.ids[Int($0)]) } }
-    let excluded = excludeByCSIVolumes(&candidates, for: requests[0], of: group)
+    let unclaimed = excludeByClaims(&candidates, for: requests[0], of: group)
+    let excluded = unclaimed.nodes + excludeByCSIVolumes(&candidates, for: requests[0], of: group)
     let total = requests.count + backlog.count
     let seed = random.next()
     let usesSpread = usesSpreadAlgorithm(spec.value)
@@ -235,7 +237,8 @@ extension SchedulingRun {
           let withoutDisk: [(slot: Int, reason: String)] = disk.map { nodes(without: $0, in: selection) } ?? []
           var metric = fresh.counts.adding(excluded + withoutDisk, columns).metric(columns, group)
           availability(selection, into: &metric)
-          let shortage: Shortage = .init(job: spec.value, group: group, metric: metric)
+          var shortage: Shortage = .init(job: spec.value, group: group, metric: metric)
+          shortage.claim = unclaimed.claim
           let ofDisk: WaitReason? = disk.map { .disk($0, shortage) }
           note(shortage, in: name, as: ofDisk ?? shortage.reason(lacksVolume: !excluded.isEmpty, state, columns))
           classEligibility.merge(fresh.feasibility.eligibility(columns)) { $0 || $1 }

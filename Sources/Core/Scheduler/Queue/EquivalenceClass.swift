@@ -27,7 +27,9 @@ struct EquivalenceClass: Sendable {
       parent = job.parentKey
 
       let groups: [TaskGroup] = job.taskGroups.filter { evaluation.queuedAllocations[$0.name] ?? 0 > 0 }
-      let hasOwnVolumes: Bool = groups.contains { $0.volumes.values.contains { $0.sticky || $0.perAlloc } }
+      let hasOwnVolumes: Bool =
+        groups.contains { $0.volumes.values.contains(where: \.perAlloc) }
+        || !state.hostVolumeClaims(of: stored.key).isEmpty
       let runsCurrentVersion: Bool = !stored.isHeldByDependency && job.multiregion == nil
 
       // The ended allocations of plain batch work have no say in where the next one goes. One that is still stopping has: it

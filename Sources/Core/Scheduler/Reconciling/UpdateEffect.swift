@@ -7,7 +7,7 @@ import State
 /// | block, attribute | effect |
 /// |---|---|
 /// | group: a task added, removed or renamed | new allocation |
-/// | group `ephemeral_disk` (but `required`), `network`, `volume`, `consul` | new allocation |
+/// | group `ephemeral_disk` (but `required`), `network`, `volume` (but `interchangeable`), `consul` | new allocation |
 /// | job, group, task `affinity`; job, group `spread` | in place (only later placements follow the new preference) |
 /// | job, group, task `meta` | new allocation (tasks see it in their environment) |
 /// | task `driver`, `user`, `config`, `env`, `kind`, `lifecycle`, `dispatch_payload` | new allocation |
@@ -72,7 +72,7 @@ public enum UpdateEffect {
 
   private static func groupDiffers(_ old: TaskGroup, _ new: TaskGroup) -> Bool {
     old.meta != new.meta || diskDiffers(old.ephemeralDisk, new.ephemeralDisk) || old.networks != new.networks
-      || old.volumes != new.volumes
+      || old.volumes != new.volumes && old.withoutOptOuts.volumes != new.withoutOptOuts.volumes
       || old.consul != new.consul || connected(old.services) != connected(new.services)
   }
 

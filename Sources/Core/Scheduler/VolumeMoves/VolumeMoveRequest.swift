@@ -67,7 +67,9 @@ package struct VolumeMoveRequest: Sendable {
     }
 
     let running = users.filter { $0.allocation != nil }
-    if let tied = running.first(where: { $0.group.requiresData && $0.group.ephemeralDisk?.migrate != true }) {
+    if let tied = running.first(where: {
+      $0.spec.value.requiresDisks(of: $0.group) && $0.group.ephemeralDisk?.migrate != true
+    }) {
       return "job \"\(tied.key.id)\" requires a disk that stays on this node. Set migrate = true in its ephemeral_disk"
     }
 

@@ -36,10 +36,9 @@ struct VolumeUser {
 
   /// Whether another node has a volume of the same name, and no claim ties the instance to this one.
   func couldTakeTwin(of volume: DynamicHostVolume, _ state: StateReader) -> Bool {
-    let isClaimed = state.hostVolumeClaims(of: key).contains {
-      $0.volumeID == volume.id && $0.taskGroupName == group.name && $0.allocIndex == index
-    }
-    guard requests(for: volume).contains(where: { !$0.sticky || !isClaimed && allocation == nil }) else { return false }
+    let isClaimed = state.bindingClaims(of: key, group: group, index: index).contains { $0.volumeID == volume.id }
+    let isSticky = allocation != nil && requests(for: volume).allSatisfy(\.sticky)
+    if isClaimed || isSticky || requests(for: volume).isEmpty { return false }
 
     return state.nodes.contains { id, node in
       guard id != volume.nodeID, let twin = node.value.hostVolumes[volume.name] else { return false }

@@ -33,7 +33,7 @@ package indirect enum WaitReason: Sendable {
   case evaluation(isDue: Bool)
   /// With the sentence that was stored when the plan was refused.
   case planRefused(String)
-  /// An allocation is placed, and its `required` disk cannot be reached.
+  /// An allocation is placed, and its required disk cannot be reached.
   case lostDisk(Shared<StoredAllocation>, DiskLoss)
   /// An allocation stays on its draining node, because a replacement might get the value that it holds back.
   case templateHalt(Shared<StoredAllocation>)
@@ -153,6 +153,8 @@ package struct Shortage: Sendable {
   package var metric: AllocMetric
   /// For a job that runs on every node, those on which it is missing; nil if any node will do.
   var nodes: Set<Identifier>?
+  /// The claim that keeps the instance off other nodes' volumes of the same name.
+  package var claim: HostVolumeClaim?
   /// The feasible nodes that take no work now, by name. They are looked for only if no open node is feasible.
   package private(set) var closedNodes: [Shared<Node>] = []
 

@@ -38,30 +38,81 @@ extension State {
     }
   }
 
-  /// Ties a new allocation's number to the sticky volumes that it has got. System jobs are tied to their nodes anyway.
-  mutating func claimHostVolumes(for allocation: StoredAllocation, _ changes: inout Changes) {
-    guard !reader.hostVolumes.isEmpty, [.service, .batch].contains(allocation.job.value.type) else { return }
-    let key: JobKey = allocation.jobKey
-    for (position, request) in allocation.hostVolumeRequests.enumerated() where request.sticky {
+  /// Ties an allocation's number to the host volumes that it has got. System jobs are tied to their nodes anyway.
+  /// - Parameter sources: limits it to the volumes of these names.
+  mutating func claimHostVolumes(
+    for allocation: StoredAllocation, only sources: [String]? = nil, _ changes: inout Changes
+  ) {
+    let requests = allocation.hostVolumeRequests
+    guard !requests.isEmpty, [.service, .batch].contains(allocation.job.value.type), let group = allocation.group
+    else { return }
+
+    let key = allocation.jobKey
+    let index = Int(allocation.nameIndex)
+    let node = reader.nodes[allocation.nodeID]?.value
+    let claimed = reader.claimedSources(of: key, group: group)
+
+    for (position, request) in requests.enumerated() where sources?.contains(request.source) != false {
+      let name = request.source(forAllocation: index)
+      let isShared = node.map { reader.isOnNetwork(volume: name, of: $0) } ?? false
+      let isClaimedByDefault = claimed.contains(request.source) && !isShared
+      guard isClaimedByDefault || request.sticky && !reader.hostVolumes.isEmpty else { continue }
+
       // A standby is released before its volume arrives.
+      let offered = node?.hostVolumes[name]
       let awaited = claimsAwaitedVolumes ? reader.awaitedVolumes(of: allocation) : []
-      let offered = reader.nodes[allocation.nodeID]?.value.hostVolumes[request.source].flatMap { Identifier($0.id) }
-      guard let volume = offered ?? awaited.first(where: { $0.name == request.source })?.id else { continue }
-      let old: HostVolumeClaim? = reader.hostVolumeClaims(of: key).first {
-        $0.taskGroupName == allocation.groupName && $0.allocIndex == allocation.nameIndex
-          && $0.volumeName == request.source
-      }
-      var claim: HostVolumeClaim = old ?? HostVolumeClaim()
-      if old == nil {
+      let volume = offered.flatMap { Identifier($0.id) } ?? awaited.first { $0.name == name }?.id
+      guard volume != nil || isClaimedByDefault && offered != nil else { continue }
+
+      var claim = reader.hostVolumeClaim(of: key, group: group.name, index: index, on: name) ?? HostVolumeClaim()
+      if claim.id.isNone {
         let seed: [UInt8] = Array("\(allocation.id) \(position)".utf8)
         claim.id = Identifier(random: XXHash64.hash(seed), XXHash64.hash(seed, seed: 1))
-        (claim.namespace, claim.jobID, claim.taskGroupName) = (key.namespace, key.id, allocation.groupName)
-        (claim.volumeName, claim.allocIndex, claim.createIndex) = (
-          request.source, Int(allocation.nameIndex), reader.index
-        )
+        claim.namespace = key.namespace
+        claim.jobID = key.id
+        claim.taskGroupName = group.name
+        claim.allocIndex = index
+        claim.volumeName = name
+        claim.createIndex = reader.index
       }
-      (claim.volumeID, claim.allocID, claim.modifyIndex) = (volume, allocation.id, reader.index)
+      claim.volumeID = volume ?? .none
+      claim.nodeID = volume == nil ? allocation.nodeID : .none
+      claim.allocID = allocation.id
+      claim.modifyIndex = reader.index
       put(claim, in: HostVolumeClaimTable.self, &changes)
+    }
+  }
+
+  /// A version that begins to claim a volume claims the one that each instance has written to last, so that the update itself does
+  /// not move the instance. A version that makes a volume `interchangeable` ends the claims on it.
+  mutating func reviseHostVolumeClaims(of key: JobKey, after previous: Job, _ changes: inout Changes) {
+    guard let job = reader.job(key)?.spec.value, job.hasSafeDefaults else { return }
+
+    for claim in reader.hostVolumeClaims(of: key) {
+      let hasOptedOut = job.group(named: claim.taskGroupName)?.volumes.values.contains {
+        $0.isInterchangeable && $0.source(forAllocation: claim.allocIndex) == claim.volumeName
+      }
+      if hasOptedOut == true { remove(claim.id, from: HostVolumeClaimTable.self, &changes) }
+    }
+
+    for group in job.taskGroups {
+      // Edition 0 has claimed the dynamic volumes that were `sticky`.
+      let earlier = previous.group(named: group.name) ?? TaskGroup()
+      let sticky = reader.bindingClaims(of: key, group: earlier).map(\.volumeName).filter { name in
+        earlier.volumes.values.contains { $0.sticky && $0.source == name }
+      }
+      let known = previous.claimedVolumes(of: earlier).map(\.source) + sticky
+      let begun = job.claimedVolumes(of: group).map(\.source).filter { !known.contains($0) }
+      if begun.isEmpty { continue }
+
+      let users = reader.allocations(ofJob: key).map(\.value).filter {
+        $0.groupName == group.name && $0.job.value.createIndex == job.createIndex && !$0.isStandby
+          && $0.deploymentStatus?.canary != true
+      }
+      for user in users.sorted(by: { ($0.createIndex, $0.id) < ($1.createIndex, $1.id) }) {
+        let written = user.group?.withoutOptOuts.claimableVolumes.map(\.source) ?? []
+        claimHostVolumes(for: user, only: begun.filter(written.contains), &changes)
+      }
     }
   }
 

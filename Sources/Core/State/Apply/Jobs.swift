@@ -44,11 +44,13 @@ extension State {
       if pending == nil, !isForced, Self.withoutServersFields(stored.spec.value) == spec {
         return touchedJobs.append(key)
       }
-      setParent(of: key, from: stored.spec.value.parentID, to: spec.parentID)
+      let previous = stored.spec.value
+      setParent(of: key, from: previous.parentID, to: spec.parentID)
       if let kept { stored.keptVersions = max(kept, 1) }
       addVersion(spec, submitTime: job.submitTime, to: &stored, sparing: pending?.precedingVersion)
       stored.versions[0].submission = submission.map { Shared($0) }
       put(stored, key, &changes)
+      reviseHostVolumeClaims(of: key, after: previous, &changes)
     } else {
       complete(&spec, version: 0, createIndex: reader.index, submitTime: job.submitTime)
       let version = StoredJob.Version(spec: Shared(spec), submission: submission.map { Shared($0) })

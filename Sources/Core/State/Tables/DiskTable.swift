@@ -25,6 +25,11 @@ public struct DiskKey: Hashable, Comparable, Sendable {
     self.init(JobKey(disk.namespace, disk.jobID), group: disk.group, index: disk.index, scope: disk.scope)
   }
 
+  /// The key of the instance that claims a host volume.
+  init(_ claim: HostVolumeClaim) {
+    self.init(JobKey(claim.namespace, claim.jobID), group: claim.taskGroupName, index: claim.allocIndex, scope: .none)
+  }
+
   /// The key of an allocation's instance. A system job's canary runs in the place of the instance, and so has its disk.
   public init(_ allocation: StoredAllocation) {
     let canaryScope: Identifier = allocation.deploymentStatus?.canary == true ? allocation.deploymentID : .none

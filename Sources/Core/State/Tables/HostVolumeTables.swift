@@ -39,7 +39,7 @@ enum HostVolumeTable: RecordTable {
   }
 }
 
-/// The claims on sticky volumes by id.
+/// The claims on host volumes by id.
 enum HostVolumeClaimTable: RecordTable {
   typealias Row = Shared<HostVolumeClaim>
   typealias Item = HostVolumeClaim
@@ -56,10 +56,10 @@ enum HostVolumeClaimTable: RecordTable {
   static func addWatchKeys(of row: Row, to keys: inout Set<WatchKey>) {}
 
   static func index(_ row: Row, in state: inout State) {
-    State.insert(row.value.id, &state.reader.hostVolumeClaimsByJob, JobKey(row.value.namespace, row.value.jobID))
+    State.insert(row.value.id, &state.reader.hostVolumeClaimsByInstance, DiskKey(row.value))
   }
 
   static func unindex(_ row: Row, in state: inout State) {
-    State.remove(row.value.id, &state.reader.hostVolumeClaimsByJob, JobKey(row.value.namespace, row.value.jobID))
+    State.remove(row.value.id, &state.reader.hostVolumeClaimsByInstance, DiskKey(row.value))
   }
 }

@@ -35,9 +35,12 @@ let dataRoutes: [Route] = [
     try request.json(await context.theServer().clients.rescuedDisks(ofJob: request.jobKey))
   },
   Route([.put, .post], "/v1/job/:id*/recover-disk", .server, .namespace(.submitJob)) { request, context in
-    let copy = try request.queriedIdentifier("alloc_id")
-    return try request.answer(
-      index: try await context.theServer().clients.recoverDisk(ofJob: request.jobKey, from: copy))
+    let allocation = try request.queriedIdentifier("alloc_id")
+    let clients = try context.theServer().clients
+    if try request.flag("empty") {
+      return try request.answer(index: try await clients.giveUpDisk(ofJob: request.jobKey, heldBy: allocation))
+    }
+    return try request.answer(index: try await clients.recoverDisk(ofJob: request.jobKey, from: allocation))
   },
 ]
 

@@ -104,7 +104,7 @@ enum Help {
     "tls ca": "Create, inspect and replace a certificate authority",
     "tls cert": "Create and inspect agent and CLI certificates",
     "var": "Manage variables and secrets",
-    "volume claim": "Manage the claims on sticky host volumes",
+    "volume claim": "Manage the claims on host volumes",
     "volume": "Manage storage volumes",
     "volume snapshot": "Manage snapshots of CSI volumes",
   ]

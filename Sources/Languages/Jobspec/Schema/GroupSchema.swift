@@ -96,6 +96,7 @@ let volumeSchema = BlockSchema(
     string("source", "Source"),
     bool("read_only", "ReadOnly"),
     bool("sticky", "Sticky"),
+    bool("interchangeable", "Interchangeable"),
     bool("per_alloc", "PerAlloc"),
     string("access_mode", "AccessMode"),
     string("attachment_mode", "AttachmentMode"),

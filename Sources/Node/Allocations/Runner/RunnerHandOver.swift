@@ -32,7 +32,7 @@ extension AllocationRunner {
 
   /// Whether its directory has data that an instance still wants.
   package var retainsDisk: Bool { allocation.diskOrder?.retains == true }
-  package var requiresDisk: Bool { plan.group.requiresData }
+  package var requiresDisk: Bool { plan.job.requiresDisks(of: plan.group) }
 
   /// The log can hold an allocation that was placed without an order, and the servers never give it one. Its data is that of the
   /// previous allocation.

@@ -276,6 +276,7 @@ public actor Client {
     await cloud.describe(&node)
     await drivers.describe(&node)
     await features?.describe(&node)
+    fingerprint.describeNetworkVolumes(of: &node)
     // The servers' booking of a volume ends when the node lists it.
     let listsOtherVolumes = node.hostVolumes != registeredNode.hostVolumes
     node.attributes[DiskPolicy.volumeSpaceAttribute] = await volumeSpaceAttribute(isExact: listsOtherVolumes)

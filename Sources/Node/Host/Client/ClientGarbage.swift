@@ -20,7 +20,7 @@ extension Client {
         .conflict, "the servers do not know yet that allocation \(id) has ended: try again when they do")
     }
     guard await !(try runner(id)).retainsDisk else {
-      throw ClientError(.conflict, "allocation \(id) has the disk of its instance: stop its job to give that data up")
+      throw ClientError(.conflict, "allocation \(id) has the disk of its instance: purge its job to give that data up")
     }
     await removeAndWait([id])
   }

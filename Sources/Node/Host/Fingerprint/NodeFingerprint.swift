@@ -12,6 +12,7 @@ package struct NodeFingerprint: Sendable {
   package var memory: MemoryInfo
   var operatingSystem: OperatingSystem
   var cgroups: CgroupMounts
+  var mounts: [Proc.MountInfo] = []
   var storage: StorageInfo?
   var diskMechanism: DiskPolicy.Mechanism = .measurement
   var kernelVersion = ""
@@ -34,7 +35,8 @@ package struct NodeFingerprint: Sendable {
     operatingSystem = OperatingSystem(
       osRelease: HostFiles.text("/etc/os-release") ?? HostFiles.text("/usr/lib/os-release") ?? "",
       debianVersion: HostFiles.line("/etc/debian_version"))
-    cgroups = CgroupMounts(HostFiles.mounts)
+    mounts = HostFiles.mounts
+    cgroups = CgroupMounts(mounts)
     storage = StorageInfo(ofDirectory: configuration.allocationDirectory)
     diskMechanism = SizedDisk.mechanism(in: configuration.allocationDirectory)
     kernelVersion = HostFiles.line("/proc/sys/kernel/osrelease")

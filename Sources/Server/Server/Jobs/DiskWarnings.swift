@@ -2,9 +2,20 @@ internal import Codec
 internal import Model
 internal import State
 
+extension JobAdmission {
+  /// Names the data on sticky and migrating disks that a new version gives up.
+  func diskWarnings(about given: Job) -> [String] {
+    let state = reader
+    if state.disks(ofJob: given.key).isEmpty { return [] }
+
+    var job = given
+    setEdition(of: &job, in: state)
+    return job.diskWarnings(in: state)
+  }
+}
+
 extension Job {
-  /// Names the data on sticky and migrating disks that this version gives up.
-  func diskWarnings(in state: StateReader) -> [String] {
+  fileprivate func diskWarnings(in state: StateReader) -> [String] {
     let sentences: [String] = state.disks(ofJob: key).flatMap { disk -> [String] in
       guard let old = state.allocation(disk.allocID)?.value.group, old.keepsData else { return [] }
       return (losses(of: old, index: disk.index) + lossOfUnreachable(disk, state)).map {
@@ -16,8 +27,9 @@ extension Job {
 
   /// Only `required` keeps an instance waiting for a disk whose node is lost.
   private func lossOfUnreachable(_ disk: InstanceDisk, _ state: StateReader) -> [String] {
-    let isAwaited: Bool = state.job(key)?.spec.value.group(named: disk.group)?.requiresData == true
-    guard isAwaited, group(named: disk.group)?.requiresData == false, state.node(disk.nodeID)?.value.status != .ready
+    let isAwaited: Bool = state.job(key)?.spec.value.requiresDisks(ofGroup: disk.group) == true
+    guard isAwaited, let new = group(named: disk.group), !requiresDisks(of: new),
+      state.node(disk.nodeID)?.value.status != .ready
     else { return [] }
     return ["without required, its disks on node \"\(disk.nodeName)\", which is not ready, are given up and deleted"]
   }
@@ -27,7 +39,7 @@ extension Job {
     guard new.keepsData else { return ["its disks are deleted, because ephemeral_disk has neither sticky nor migrate"] }
 
     let count: Int = new.count ?? 1
-    if index >= count, count < old.count ?? 1 {
+    if index >= count, count < old.count ?? 1, !keepsIdleDisks(ofGroup: new.name) {
       return ["the disks of the instances beyond count = \(count) are deleted"]
     }
 

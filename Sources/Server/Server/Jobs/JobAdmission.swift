@@ -27,7 +27,7 @@ public final class JobAdmission: Subsystem {
     do throws(ServerError) {
       var (job, problems, warnings) = try examined(request.job, namespace: namespace)
       (response.driverConfigValidated, response.validationErrors) = (true, problems)
-      response.warnings = warnings.oneEachLine
+      response.warnings = (warnings + job.diskWaitNotes + job.volumeWaitNotes(in: reader)).oneEachLine
       if problems.isEmpty { try rehearse(&job) }
     } catch {
       response.validationErrors = [error.message]
@@ -137,7 +137,7 @@ public final class JobAdmission: Subsystem {
     // Not for `validate`: who may only read jobs learns nothing of intentions.
     let denied: [String] = deniedCalls(of: job)
     let warnings: [String] =
-      ofValidation + job.diskWarnings(in: reader) + job.volumeWarnings(in: reader) + job.outageWarnings(in: reader)
+      ofValidation + diskWarnings(about: job) + job.volumeWarnings(in: reader) + job.outageWarnings(in: reader)
       + (denied.isEmpty || hasConsulClients ? [] : denied)
     job.removeIgnoredIDs()
     return (job, ProblemList(warnings).all.oneEachLine)

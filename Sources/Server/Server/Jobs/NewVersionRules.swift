@@ -9,7 +9,8 @@ extension JobAdmission {
   /// What would make a new version of a canonical job lose data or run with a wrong setting.
   func newVersionProblems(of job: Job, in state: StateReader) -> [String] {
     let problems =
-      job.ephemeralMountProblems + job.canaryWriterProblems(in: state) + StandaloneChecks.newVersionProblems(of: job)
+      job.ephemeralMountProblems + job.canaryWriterProblems(in: state) + job.canaryVolumeProblems(in: state)
+      + job.renamingProblems(in: state) + StandaloneChecks.newVersionProblems(of: job)
     return problems.isEmpty || repeatsStoredVersion(job, in: state) { _ in true } ? [] : problems
   }
 

@@ -15,12 +15,12 @@ public enum StandaloneChecks {
     job.addMeshTasks()
     job.fillRegistrationDefaults()
     let found = findings(of: job, given: given, driverFindings: driverFindings)
-    return (found.problems + newVersionProblems(of: job), found.warnings)
+    return (found.problems + newVersionProblems(of: job), found.warnings + job.diskWaitNotes)
   }
 
   /// What refuses a canonical job unless it repeats a stored version.
   static func newVersionProblems(of job: Job) -> [String] {
-    job.newVersionMistakes + ConstraintCheck.unknownNames(in: job)
+    job.newVersionMistakes + job.canaryDiskProblems + ConstraintCheck.unknownNames(in: job)
   }
 
   /// - Parameters:

@@ -52,7 +52,7 @@ struct DrainRehearsal {
 
     var preview = DrainPreview()
     preview.allocations = own.count { mayRead($0.jobKey.namespace) }
-    preview.warnings = refusals + stuckVolumes + twinVolumeWarnings(of: own.filter { mayRead($0.jobKey.namespace) })
+    preview.warnings = refusals + stuckVolumes
     for (allocation, reason) in stranded.sorted(by: { Self.order($0.allocation) < Self.order($1.allocation) }) {
       var entry = StrandedAllocation()
       (entry.allocationID, entry.name, entry.reason) = (allocation.id, allocation.name, reason)
@@ -103,14 +103,6 @@ struct DrainRehearsal {
     Set(allocations.map(\.jobKey)).sorted().compactMap(state.reader.job).flatMap { job in
       job.drainWarnings(state.reader).map { "job \"\(job.key.id)\" holds up the drain: \($0)" }
     }
-  }
-
-  private func twinVolumeWarnings(of allocations: [StoredAllocation]) -> [String] {
-    let sentences: [String] = allocations.flatMap { allocation in
-      let warnings: [String] = allocation.group?.twinVolumeWarnings(in: allocation.job.value, state.reader) ?? []
-      return warnings.map { "job \"\(allocation.jobKey.id)\": \($0)" }
-    }
-    return Set(sentences).sorted()
   }
 
   private static func order(_ allocation: StoredAllocation) -> (JobKey, String, UInt32, Identifier) {

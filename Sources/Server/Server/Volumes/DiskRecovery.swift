@@ -18,7 +18,7 @@ extension ConnectedClients {
     guard let disk = reader.disks[DiskKey(previous)]?.value, disk.allocID == previous.id else { return nil }
 
     let trail = await follow(HandOverTrail(of: disk, for: heir, restoredAt: reader.restoredAt))
-    let isRequired = reader.job(previous.jobKey)?.spec.value.group(named: disk.group)?.requiresData == true
+    let isRequired = reader.job(previous.jobKey)?.spec.value.requiresDisks(ofGroup: disk.group) == true
 
     switch trail.diskSource(isRequired: isRequired, reader) {
     case .copy(let copy): return copy
@@ -65,6 +65,20 @@ extension ConnectedClients {
       disk.generation &+= 1
 
       return .diskChange(DiskChange(storing: disk))
+    }.index
+  }
+
+  /// Gives up the disk that an ended allocation holds, so that its instance starts empty.
+  public func giveUpDisk(ofJob job: JobKey, heldBy id: Identifier) async throws(ServerError) -> UInt64 {
+    try await core.propose { state throws(ServerError) in
+      guard let disk = state.disks(ofJob: job).first(where: { $0.allocID == id }) else {
+        throw ServerError(.notFound, "allocation \(id) has no disk of job \"\(job.id)\"")
+      }
+      guard state.allocation(id)?.value.isTerminal != false, disk.movingTo.isNone else {
+        throw ServerError(
+          .conflict, "the disk of \(disk.instanceName) is in use or being handed over: stop the job, and try again")
+      }
+      return .diskChange(DiskChange(givingUp: disk))
     }.index
   }
 

@@ -6,7 +6,7 @@ package enum Advice: CaseIterable, Sendable {
   private var phrases: [String] {
     switch self {
     case .purgeNode: ["/purge`"]
-    case .giveUpDisk: ["remove `required`"]
+    case .giveUpDisk: ["`required = false`"]
     case .makeEligible: ["until it is made eligible", "feasible but ineligible"]
     case .setNewValue: ["set a new value"]
     case .promoteTemplates: ["`serai job promote -templates "]

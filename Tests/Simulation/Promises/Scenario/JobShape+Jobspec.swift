@@ -3,11 +3,14 @@ extension JobShape {
   package static let revisionAttribute: String = "${node.unique.name}"
 
   /// The job as a user would write it.
-  /// - Parameter program: behaves as its environment says. Its one argument is the task's name.
-  package func jobspec(program: String) -> String {
+  /// - Parameters:
+  ///   - program: behaves as its environment says. Its one argument is the task's name.
+  ///   - optsOut: asks real servers for what the first edition of jobs, which the simulator runs, does with disks and volumes.
+  package func jobspec(program: String, optsOut: Bool = false) -> String {
     let blocks: [String] = zip(GroupShape.names, groups).map { name, group in
       let parts: [[String]] = [
-        placement(of: group), volume(of: group), recovery, rollout, network(of: group), tasks(of: group, program),
+        placement(of: group, optsOut), volume(of: group, optsOut), recovery, rollout, network(of: group),
+        tasks(of: group, program),
       ]
       let role: [String] = hasLeader && name == GroupShape.names[0] ? ["leader = true"] : []
       return block("group \"\(name)\"", role + parts.flatMap(\.self))
@@ -42,7 +45,7 @@ extension JobShape {
     }
   }
 
-  private func volume(of group: GroupShape) -> [String] {
+  private func volume(of group: GroupShape, _ optsOut: Bool) -> [String] {
     let source: String = group.volume == .movable ? GroupShape.movableVolumeName : GroupShape.volumeName
     var lines: [String] = ["type = \"host\"", "source = \"\(source)\""]
     switch group.volume {
@@ -52,10 +55,11 @@ extension JobShape {
       if sharesVolumeWithCanary(group) { lines.append("access_mode = \"single-node-multi-writer\"") }
     case .singleWriter: lines.append("access_mode = \"single-node-single-writer\"")
     }
+    if optsOut { lines.append("interchangeable = true") }
     return [block("volume \"data\"", lines)]
   }
 
-  private func placement(of group: GroupShape) -> [String] {
+  private func placement(of group: GroupShape, _ optsOut: Bool) -> [String] {
     var lines: [String] = ["count = \(group.count)"]
     if !avoidedRack.isEmpty { lines.append(constraint("${meta.rack}", "!=", avoidedRack)) }
     if group.isInfeasible { lines.append(constraint("${meta.rack}", "=", "nowhere")) }
@@ -66,7 +70,7 @@ extension JobShape {
     var storage: [String] = [
       "size = \(group.disk)", "sticky = \(disk != .ephemeral)", "migrate = \(disk == .migrating)",
     ]
-    if requiresDisk { storage.append("required = true") }
+    if requiresDisk || optsOut && disk != .ephemeral { storage.append("required = \(requiresDisk)") }
     lines.append(block("ephemeral_disk", storage))
     return lines
   }

@@ -11,7 +11,7 @@ enum TourCommands {
   /// - Returns: the exit status; nil for wrong arguments.
   static func printScenario(_ arguments: ArraySlice<String>) -> Int32? {
     var options: [String: String] = [
-      "--seed": "1", "--seconds": "45", "--nodes": "3", "--program": "/task", "--without": "",
+      "--seed": "1", "--seconds": "45", "--nodes": "3", "--program": "/task", "--without": "", "--agents": "serai",
     ]
     var rest: ArraySlice<String> = arguments
     while let name = rest.popFirst() {
@@ -27,7 +27,8 @@ enum TourCommands {
       seed: seed, duration: Int(seconds) * 1_000, nodes: Int(nodes), without: Set(excluded.compactMap(\.self)))
     var jobspecs: [String: String] = [:]
     for shape in scenario.steps.compactMap(\.shape) {
-      jobspecs[String(shape.revision)] = shape.jobspec(program: options["--program"] ?? "")
+      jobspecs[String(shape.revision)] = shape.jobspec(
+        program: options["--program"] ?? "", optsOut: options["--agents"] != "nomad")
     }
     print("{\"Scenario\": \(JSON.text(scenario)), \"Jobspecs\": \(JSON.text(jobspecs))}")
     return 0

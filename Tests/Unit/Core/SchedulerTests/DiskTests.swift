@@ -226,7 +226,64 @@ import Testing
     #expect(web.cluster.reader.disks(ofJob: old.jobKey).map(\.allocID) == [old.id, canary.id])
   }
 
-  @Test func stoppingTheJobEndsTheInstance() throws {
+  /// A job of the newest edition, whose only allocation holds the disk.
+  private func kept(migrate: Bool = false, required: Bool? = nil) throws -> (ServingCluster, Job, StoredAllocation) {
+    var kept = job("a", migrate: migrate, required: required)
+    var (web, holder) = try adopted(kept)
+    kept.edition = Job.newestEdition
+    try web.run(kept)
+    try web.settle()
+    return (web, kept, holder)
+  }
+
+  @Test(arguments: [false, true], [nil, false] as [Bool?])
+  func aNewVersionWaitsForItsDiskUnlessItOptsOut(migrates: Bool, required: Bool?) throws {
+    var (web, _, old) = try kept(migrate: migrates, required: required)
+    try web.lose(old.nodeID)
+    #expect(web.live.contains { $0.diskOrder?.action == .create } == (required == false))
+    guard required == nil else { return }
+
+    try web.cluster.apply(.diskChange(DiskChange(givingUp: try #require(web.disk))))
+    try web.evaluate()
+    try web.decideDisks()
+    #expect(web.live.map(\.diskOrder?.action) == [.create] && !web.current(old).retainsDisk)
+  }
+
+  @Test(arguments: [false, true], [nil, false] as [Bool?])
+  func anIdleDiskIsKeptUnlessTheJobOptsOut(isStopped: Bool, required: Bool?) throws {
+    var (web, job, old) = try kept(migrate: true, required: required)
+    var idle = job
+    idle.editGroup { $0.count = 0 }
+    if isStopped { try web.cluster.stop("web") } else { try web.run(idle) }
+    try web.cluster.report(old.id, .complete)
+    try web.decideDisks()
+    #expect(web.current(old).retainsDisk == (required == nil))
+    #expect(!web.current(old).holdsMigratingDisk(web.cluster.reader), "a drain does not wait for it")
+
+    job.priority = 60
+    try web.runAfterDecidingDisks(job)
+    try web.decideDisks()
+    #expect((web.live.first?.diskOrder?.source == old.id) == (required == nil))
+
+    try web.cluster.stop("web", purge: true)
+    try web.decideDisks()
+    #expect(web.disk == nil && !web.current(old).retainsDisk)
+  }
+
+  @Test(arguments: [nil, false] as [Bool?]) func aCanaryOrANewNameNeedsTheOptOut(required: Bool?) throws {
+    let (web, job, _) = try kept(required: required)
+    #expect(job.canaryDiskProblems.isEmpty && job.renamingProblems(in: web.cluster.reader).isEmpty)
+    #expect(job.diskWaitNotes.count == (required == nil ? 1 : 0))
+
+    var next = job
+    next.editGroup { $0.update?.canary = 1 }
+    #expect(next.canaryDiskProblems.count == (required == nil ? 1 : 0))
+
+    next.editGroup { $0.name = "renamed" }
+    #expect(next.renamingProblems(in: web.cluster.reader).count == (required == nil ? 1 : 0))
+  }
+
+  @Test func stoppingAJobOfTheFirstEditionEndsTheInstance() throws {
     var (web, old) = try adopted(job("a"))
     try web.cluster.stop("web")
     try web.evaluate()

@@ -31,7 +31,8 @@ import Testing
     ("TaskCSIPluginConfig.type", "read through isController and isNode"),
     ("PeriodicConfig.enabled PeriodicConfig.specs", "read through Job.isPeriodic and PeriodicConfig.schedule"),
     ("MigrateStrategy.overlap", "read through Job.allowsOverlap"),
-    ("EphemeralDisk.required", "read through TaskGroup.requiresData"),
+    ("EphemeralDisk.required", "read through Job.requiresDisks"),
+    ("VolumeRequest.isInterchangeable", "read through Job.claimedVolumes"),
     ("Checkpoint.attempts", "read through CheckpointRule.attempts"),
     ("PeriodicConfig.specType", "validation allows one value"),
     (

@@ -42,7 +42,13 @@ import Testing
     Row(
       sentence: "a host volume holds its allocation", files: [job("a", group: volume), job("b")],
       stranded: ["a": "1 other node has no usable host volume \"data\""]),
-    Row(sentence: "unless another node has one too", files: [job("a", group: volume)], otherHasVolume: true),
+    Row(
+      sentence: "also if another node has one of that name", files: [job("a", group: volume)], otherHasVolume: true,
+      stranded: ["a": "is in the sticky host volume \"data\" on node \"full\""]),
+    Row(
+      sentence: "unless they are interchangeable",
+      files: [job("a", group: "volume \"v\" {\ntype = \"host\"\nsource = \"data\"\ninterchangeable = true\n}")],
+      otherHasVolume: true),
     Row(
       sentence: "so does a constraint", files: [job("a", job: pinned)],
       stranded: ["a": "1 other node does not meet the constraint ${node.unique.name} = full"]),

@@ -7,6 +7,7 @@ extension JobValidator {
     oneOf("access_mode", volume.accessMode, CSIAccessMode.allCases.map(\.rawValue))
     oneOf("attachment_mode", volume.attachmentMode, CSIVolumeCapability.attachmentModes)
     require(!volume.sticky, "sticky is for host volumes only; remove it")
+    require(!volume.isInterchangeable, "interchangeable is for host volumes only; remove it")
     require(
       volume.attachmentMode != "block-device" || volume.mountOptions == nil,
       "a block device is not mounted; remove mount_options")

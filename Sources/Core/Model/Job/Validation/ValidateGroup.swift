@@ -188,6 +188,9 @@ extension JobValidator {
               "single-node-reader-only", "single-node-writer", "single-node-single-writer", "single-node-multi-writer",
             ])
           $0.oneOf("attachment_mode", volume.attachmentMode, ["file-system", "block-device"])
+          if volume.sticky, volume.isInterchangeable {
+            $0.fail("sticky and interchangeable exclude each other; keep one")
+          }
           if volume.attachmentMode == "block-device" {
             $0.warn("attachment_mode \"block-device\" has no effect; a host volume's path is mounted as it is")
           }

@@ -194,7 +194,6 @@ struct AppliedJobs {
     var evaluation: Identifier = .none
     if let job = leftover.running {
       let query: [String: String] = job.multiregion == nil ? [:] : ["global": "true"]
-      leftover.invocation.warnOfLostDisks(stopping: leftover.key.id, namespace: leftover.key.namespace)
       let response: JobRegisterResponse = try leftover.invocation.client.delete(Self.jobPath(leftover.key), query)
       evaluation = response.evalID
     }

@@ -13,7 +13,7 @@ let applyFolder: Command = .init(
   flags: [
     .bool("dry-run", "Check the folder and show the plan, without changing anything."),
     .bool(
-      "prune", "Once the folder's jobs work, stop those that it no longer has. They give up their sticky disks."),
+      "prune", "Once the folder's jobs work, stop those that it no longer has."),
     .value("name", "name", "What -prune knows this folder by. Default: the host's name and the folder's path."),
     .repeated("var", "name=value", "Set a variable in every job that declares it. May be repeated."),
     .repeated("var-file", "path", "Read variables from an HCL or JSON file. May be repeated.", completion: .files),

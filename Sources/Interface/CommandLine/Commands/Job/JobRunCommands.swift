@@ -324,12 +324,12 @@ let jobStop = Command(
   path: ["job", "stop"], aliases: [["stop"]], arguments: "<job>...",
   summary: "Stop running jobs",
   details: """
-    Their files and logs, sticky disks included, are deleted by the next garbage
-    collection. Volumes and variables stay.
+    Their files and logs are deleted by the next garbage collection. Volumes and
+    variables stay. So do sticky disks, until -purge, unless required = false.
     """,
   flags: [
     detachFlag,
-    .bool("purge", "Also delete the job's versions, run records, files, logs and claims on sticky volumes."),
+    .bool("purge", "Also delete the job's versions, run records, files, logs, sticky disks and claims on volumes."),
     .bool("global", "Stop a multiregion job in all its regions."),
     .bool("no-shutdown-delay", "Ignore shutdown_delay of groups and tasks."),
     .value("eval-priority", "priority", "The priority of the resulting evaluation."),
@@ -354,7 +354,6 @@ let jobStop = Command(
     if invocation.has("global") { query["global"] = "true" }
     if invocation.has("no-shutdown-delay") { query["no_shutdown_delay"] = "true" }
     if let priority = try invocation.parsed.integer("eval-priority") { query["eval_priority"] = "\(priority)" }
-    invocation.warnOfLostDisks(stopping: identity.id, namespace: identity.namespace, purges: invocation.has("purge"))
     let response: JobRegisterResponse = try client.delete(
       "/v1/job/\(identity.id.pathEncoded)", query, namespace: identity.namespace)
     if response.evalID.isNone { continue }

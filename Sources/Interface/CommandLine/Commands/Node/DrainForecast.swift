@@ -22,7 +22,7 @@ struct DrainForecast {
     client.timeout = .seconds(15)
     do {
       guard let preview: DrainPreview = try client.optional(path, query) else { return }
-      printWarnings(of: preview, client)
+      printWarnings(of: preview)
       if let text = text(of: preview) { invocation.terminal.printError("Warning: " + text + "\n") }
     } catch let error as APIError where error.status == .forbidden {
       // The drain needs the same right, and says so itself.
@@ -37,15 +37,14 @@ struct DrainForecast {
     guard let preview: DrainPreview = try invocation.client.optional(path, query) else {
       throw CommandFailure("The servers cannot preview a drain: leave out -dry-run")
     }
-    printWarnings(of: preview, invocation.client)
+    printWarnings(of: preview)
     let text: Printed? = text(of: preview)
     invocation.terminal.print(text ?? "No allocation would be left without a place")
     return text == nil ? 0 : 2
   }
 
-  private func printWarnings(of preview: DrainPreview, _ client: APIClient) {
+  private func printWarnings(of preview: DrainPreview) {
     for warning in preview.warnings { invocation.terminal.printError("Warning: \(warning)") }
-    invocation.warnOfLostDisks(moving: (try? client.allocations(onNode: nodeID, namespace: "*")) ?? [])
   }
 
   /// Nil if all is well.

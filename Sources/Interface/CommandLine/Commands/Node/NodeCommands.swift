@@ -93,7 +93,7 @@ let nodeEndHold: Command = .init(
     When most nodes miss their heartbeats at once, or after an outage of the servers,
     silent nodes are "initializing" and keep their allocations for up to
     failover_heartbeat_ttl. This gives up all of them now. They can still rejoin.
-    Instances with a sticky disk there start empty, unless the disk is required.
+    Instances with a sticky disk there wait for it, unless it has required = false.
     """
 ) { invocation in
   let answer: JSONObject = try invocation.client.put("/v1/nodes/end-hold", body: JSONObject())

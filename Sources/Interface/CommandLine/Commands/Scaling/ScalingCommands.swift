@@ -5,7 +5,7 @@ let jobScale = Command(
   path: ["job", "scale"], arguments: "<job> [group] <count>", summary: "Change the count of a job's group",
   details: """
     The group may be omitted if the job has only one. Instances that are scaled
-    away give up their sticky disks; their volumes stay.
+    away keep their volumes, and their sticky disks unless required = false.
     """,
   flags: [
     .value("check-index", "index", "Scale only if the job's modify index equals this. 0 disables the check."),
@@ -36,7 +36,6 @@ let jobScale = Command(
   if let index = try invocation.parsed.unsigned("check-index") {
     request.jobModifyIndex = index
   }
-  invocation.warnOfLostDisks(scaling: group, of: identity.id, namespace: identity.namespace, to: count)
   let response: JobRegisterResponse = try client.put(path + "/scale", body: request, namespace: identity.namespace)
   if !response.warnings.isEmpty {
     invocation.terminal.print(invocation.terminal.yellow("Job Warnings:\n\(Printed(message: response.warnings))\n"))

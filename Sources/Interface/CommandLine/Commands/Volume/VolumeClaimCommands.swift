@@ -2,7 +2,7 @@ internal import Codec
 internal import Model
 
 let volumeClaimList: Command = Command(
-  path: ["volume", "claim", "list"], summary: "List the claims on sticky host volumes",
+  path: ["volume", "claim", "list"], summary: "List the claims on host volumes",
   flags: readFlags + [
     .value("job", "id", "Only the claims of this job."), .value("group", "name", "Only the claims of this group."),
     .value("volume-name", "name", "Only the claims on volumes of this name."), verboseFlag,
@@ -15,10 +15,9 @@ let volumeClaimList: Command = Command(
   guard let answer = try invocation.fetch([HostVolumeClaim].self, "/v1/volumes/claims", query) else { return 0 }
   let rows: [[String]] = answer.map { claim in
     let allocation: String = "\(claim.taskGroupName)[\(claim.allocIndex)]"
-    return [
-      invocation.shown(claim.id), claim.namespace, claim.jobID, invocation.shown(claim.volumeID), claim.volumeName,
-      allocation,
-    ]
+    let volume: String =
+      claim.volumeID.isNone ? "on node \(invocation.shown(claim.nodeID))" : invocation.shown(claim.volumeID)
+    return [invocation.shown(claim.id), claim.namespace, claim.jobID, volume, claim.volumeName, allocation]
   }
   let header: [String] = ["ID", "Namespace", "Job ID", "Volume ID", "Volume Name", "Allocation"]
   invocation.terminal.print(rows.isEmpty ? "No claims found" : Table.columns(header, rows))
@@ -26,7 +25,7 @@ let volumeClaimList: Command = Command(
 }
 
 let volumeClaimDelete: Command = Command(
-  path: ["volume", "claim", "delete"], arguments: "<claim>", summary: "Delete a claim on a sticky host volume",
+  path: ["volume", "claim", "delete"], arguments: "<claim>", summary: "Delete a claim on a host volume",
   details: "The allocation may then be placed on another volume of the same name, without its data.",
   flags: [.bool("y", "Do not ask for confirmation.")]
 ) { invocation in

@@ -8,8 +8,8 @@ let volumeMove = Command(
     their allocations are stopped, the changes are copied, and the replacements
     start. Last, the old node deletes its copy. The other volumes of these
     allocations move too. Sockets and device nodes are not copied.
-    Only volumes of the plugin mkdir can move. A sticky ephemeral disk without
-    migrate = true stays behind, and its instance starts with an empty one.
+    Only volumes of the plugin mkdir can move. An instance with a sticky ephemeral
+    disk needs migrate = true to take that along, or required = false to leave it.
     """,
   flags: [
     .value("node", "node", "Where it goes. Default: a node on which its jobs can run."),
@@ -27,8 +27,6 @@ let volumeMove = Command(
     return 0
   }
 
-  invocation.warnOfLostDisks(moving: users(of: volume, invocation.client))
-
   var query: [String: String] = invocation.has("force") ? ["force": "true"] : [:]
   query["node_id"] = try invocation.volumeNode()?.description
   let answer: HostVolumeMessage = try invocation.client.put(
@@ -39,12 +37,6 @@ let volumeMove = Command(
     "Moving volume \"\(volume.name)\" from node \(move.source.short) to node \(move.target.short)")
   if !invocation.has("detach") { try follow(move, of: volume, invocation) }
   return 0
-}
-
-/// Those that the token may read.
-private func users(of volume: DynamicHostVolume, _ client: APIClient) -> [Allocation] {
-  let whole: DynamicHostVolume? = try? client.get("/v1/volume/host/\(volume.id)", namespace: volume.namespace)
-  return (whole?.allocations ?? []).compactMap { try? client.get("/v1/allocation/\($0.id)", namespace: $0.namespace) }
 }
 
 private func follow(_ move: HostVolumeMove, of volume: DynamicHostVolume, _ invocation: Invocation) throws {

@@ -52,11 +52,7 @@ struct MountTable {
     return [directory] + others
   }
 
-  private func mount(holding path: String) -> Proc.MountInfo? {
-    // Of several mounts on one path the last is visible.
-    let above = mounts.reversed().filter { $0.target == path || path.lies(below: $0.target) }
-    return above.max { $0.target.utf8.count < $1.target.utf8.count }
-  }
+  private func mount(holding path: String) -> Proc.MountInfo? { Proc.mount(holding: path, among: mounts) }
 }
 
 /// Every start of a task needs the mount table, which is slow to read on a host with many mounts and rarely changes.

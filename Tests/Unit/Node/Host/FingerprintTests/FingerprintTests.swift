@@ -9,6 +9,23 @@ import Testing
 @testable import Workload
 
 @Suite struct FingerprintTests {
+  @Test(arguments: [("/mnt/nas", true), ("/mnt/nas/db", true), ("/mnt/nas2", false), ("/mnt/nas/local/db", false)])
+  func aVolumeOnANetworkFileSystemIsMarked(path: String, isMarked: Bool) {
+    var fingerprint = NodeFingerprint(configuration: ClientConfiguration(stateDirectory: "/", allocationDirectory: "/"))
+    fingerprint.mounts = Proc.mounts(
+      in: """
+        20 1 8:1 / / rw - ext4 /dev/sda1 rw
+        21 20 0:40 / /mnt/nas rw - nfs4 nas:/export rw
+        22 21 8:2 / /mnt/nas/local rw - xfs /dev/sda2 rw
+        """)
+    var node = Node()
+    node.hostVolumes["db"] = HostVolumeInfo()
+    node.hostVolumes["db"]?.path = path
+
+    fingerprint.describeNetworkVolumes(of: &node)
+    #expect(node.attributes[Node.networkAttribute(ofVolume: "db")] == (isMarked ? "nfs4" : nil))
+  }
+
   @Test func cpuinfoOfTwoThreadsOnOneCore() {
     let text = """
       processor\t: 0

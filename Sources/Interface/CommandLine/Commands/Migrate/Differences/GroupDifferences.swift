@@ -136,6 +136,13 @@ extension JobDifference {
       volumes.volume(say: "without access_mode it fits more kinds of dynamic volumes") {
         $0.type != "csi" && $0.accessMode.isEmpty
       },
+      volumes.group(say: "an instance waits for the host volume that it has written to, unless that is interchangeable")
+      {
+        group, job in !job.runsOnEveryNode && group.claimableVolumes.contains { !$0.sticky }
+      },
+      volumes.group(say: "an instance waits for its sticky disk, unless the job says required = false") { group, _ in
+        group.requiresDisksByDefault
+      },
       volumes.volume(say: "a sticky claim belongs to one allocation number, not to the group") {
         $0.sticky
       },

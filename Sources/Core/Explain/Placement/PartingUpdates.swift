@@ -1,0 +1,74 @@
+import Codec
+package import Model
+package import State
+
+/// Disks and claims belong to an index of a named group. Updates that would part an instance from them are refused.
+extension Job {
+  /// One sentence for each disk or volume that a group would leave behind under a new name.
+  package func renamingProblems(in state: StateReader) -> [String] {
+    let key = JobKey(namespace ?? "default", id)
+    guard let current = state.job(key)?.spec.value else { return [] }
+
+    let added = taskGroups.filter { current.group(named: $0.name) == nil }
+    let gone = current.taskGroups.filter { group(named: $0.name) == nil }
+    return gone.flatMap { old in added.flatMap { problems(renaming: old, to: $0, of: key, state) } }
+  }
+
+  private func problems(renaming old: TaskGroup, to new: TaskGroup, of key: JobKey, _ state: StateReader) -> [String] {
+    let start = "group \"\(new.name)\" takes the place of group \"\(old.name)\""
+    let remedy = "Keep the line group \"\(old.name)\", or to start without the data, set"
+    var problems: [String] = []
+
+    if new.keepsData, new.ephemeralDisk?.required != false,
+      state.disks(ofJob: key).contains(where: { $0.group == old.name })
+    {
+      problems.append(
+        "\(start), whose sticky disks do not follow a new name. \(remedy) required = false in ephemeral_disk")
+    }
+
+    let written = old.claimableVolumes.map(\.source)
+    for request in twinVolumes(of: new, state) where written.contains(request.source) {
+      problems.append(
+        "\(start), and could get another node's host volume \"\(request.source)\". "
+          + "\(remedy) interchangeable = true in the volume block")
+    }
+    return problems
+  }
+
+  /// A canary stays with its instance's volume, where it would be a second writer. Another node's volume has other data.
+  package func canaryVolumeProblems(in state: StateReader) -> [String] {
+    guard type == .service else { return [] }
+
+    return taskGroups.filter { rollingUpdate(of: $0)?.canary ?? 0 > 0 }.flatMap { group in
+      twinVolumes(of: group, state).filter { $0.accessMode != "single-node-multi-writer" }.map { request in
+        "group \"\(group.name)\": its canary would write to host volume \"\(request.source)\" beside the old version, or "
+          + "start on another node's without the data. Remove canary, or if any volume of that name will do, set "
+          + "interchangeable = true in the volume block"
+      }
+    }
+  }
+
+  /// Names the host volumes that a new version stays with although other nodes have one of that name, unless the job says so.
+  package func volumeWaitNotes(in state: StateReader) -> [String] {
+    taskGroups.flatMap { group in
+      twinVolumes(of: group, state).filter { !$0.sticky }.map { request in
+        "group \"\(group.name)\": several nodes have a host volume \"\(request.source)\". An instance stays with the one that it "
+          + "gets first, and waits for its node. If any will do, as in Nomad, set interchangeable = true in the volume block"
+      }
+    }
+  }
+
+  /// The volumes that a group claims, and that several nodes have, each with its own data.
+  private func twinVolumes(of group: TaskGroup, _ state: StateReader) -> [VolumeRequest] {
+    guard !runsOnEveryNode else { return [] }
+
+    return group.claimableVolumes.filter { request in
+      let name = request.source(forAllocation: 0)
+      let nodes = state.nodes.map(\.value.value).filter { node in
+        guard let offered = node.hostVolumes[name] else { return false }
+        return offered.id.isEmpty || offered.access?.namespace == namespace ?? "default"
+      }
+      return nodes.count > 1 && !nodes.allSatisfy { state.isOnNetwork(volume: name, of: $0) }
+    }
+  }
+}

@@ -1,0 +1,121 @@
+import Codec
+import Explain
+import Model
+import Scheduler
+import State
+import Testing
+
+/// A writer stays with the host volume that it has used, although every node has one of that name.
+@Suite struct ClaimedVolumeTests {
+  enum Use: CaseIterable {
+    case writer, perAlloc, batch, reader, readOnlyMount, interchangeable, network, firstEdition
+
+    var stays: Bool { [.writer, .perAlloc, .batch].contains(self) }
+  }
+
+  private let key = JobKey("default", "a")
+
+  private func cluster(_ use: Use = .writer) throws -> Cluster {
+    var cluster = Cluster()
+    try cluster.addNodes(4) { _, node in
+      for name in ["data", "data[0]"] { node.hostVolumes[name] = HostVolumeInfo() }
+      if use == .network { node.attributes[Node.networkAttribute(ofVolume: "data")] = "nfs4" }
+    }
+    return cluster
+  }
+
+  private func job(_ use: Use = .writer, type: JobType = .service, count: Int = 1) -> Job {
+    makeJob("a", type: use == .batch ? .batch : type, count: count) { job in
+      var request = VolumeRequest()
+      request.name = "data"
+      request.type = "host"
+      request.source = "data"
+      request.readOnly = use == .reader
+      request.perAlloc = use == .perAlloc
+      request.isInterchangeable = use == .interchangeable
+
+      var mount = VolumeMount()
+      mount.volume = "data"
+      mount.destination = "/data"
+      mount.readOnly = use == .readOnlyMount
+
+      job.edition = use == .firstEdition ? 0 : Job.newestEdition
+      job.editGroup { $0.volumes["data"] = request }
+      job.editTask { $0.volumeMounts = [mount] }
+    }
+  }
+
+  private func loseNode(_ cluster: inout Cluster) throws -> SchedulingResult {
+    try cluster.setStatus(try #require(cluster.running("a").first).nodeID, .down)
+    return try cluster.evaluate("a", .nodeUpdate)
+  }
+
+  @Test(arguments: Use.allCases) func onlyAWriterWaitsForItsNode(use: Use) throws {
+    var cluster = try cluster(use)
+    try cluster.run(job(use))
+    try cluster.settle("a")
+
+    let result = try loseNode(&cluster)
+    #expect(cluster.running("a").isEmpty == use.stays)
+    #expect(result.warnings(in: cluster.reader, namesJobs: true).joined().contains("claim delete") == use.stays)
+  }
+
+  @Test func eachInstanceReturnsAfterAStop() throws {
+    var cluster = try cluster()
+    func places() -> [String: Identifier] {
+      Dictionary(uniqueKeysWithValues: cluster.running("a").map { ($0.name, $0.nodeID) })
+    }
+    try cluster.run(job(count: 3))
+    let first = places()
+    try #require(first.count == 3)
+
+    for _ in 0..<4 {
+      try cluster.stop("a")
+      try cluster.settle("a")
+      try cluster.restart()
+      try cluster.run(job(count: 3))
+      #expect(places() == first)
+    }
+  }
+
+  @Test func theFirstNewVersionClaimsWhatIsInUseAndTheOptOutEndsThat() throws {
+    var cluster = try cluster()
+    try cluster.run(job(.firstEdition))
+    try cluster.settle("a")
+    #expect(cluster.reader.hostVolumeClaims(of: key).isEmpty)
+
+    let node = cluster.running("a").map(\.nodeID)
+    try cluster.run(job())
+    #expect(cluster.reader.hostVolumeClaims(of: key).map(\.nodeID) == node)
+    #expect(try loseNode(&cluster).waitCodes["web"] == .volume)
+
+    try cluster.run(job(.interchangeable))
+    #expect(cluster.reader.hostVolumeClaims(of: key).isEmpty && cluster.running("a").count == 1)
+  }
+
+  @Test func aSystemJobClaimsNothing() throws {
+    var cluster = try cluster()
+    try cluster.run(job(type: .system))
+    #expect(cluster.running("a").count == 4 && cluster.reader.hostVolumeClaims(of: key).isEmpty)
+  }
+
+  @Test(arguments: [Use.writer, .reader, .interchangeable, .network])
+  func aCanaryOrANewNameIsRefusedWhereItWouldLeaveTheData(use: Use) throws {
+    var cluster = try cluster(use)
+    try cluster.run(job(use, count: 2))
+    let expected = use.stays ? 1 : 0
+
+    var next = job(use, count: 2)
+    #expect(next.volumeWaitNotes(in: cluster.reader).count == expected)
+    #expect(next.canaryVolumeProblems(in: cluster.reader).isEmpty && next.renamingProblems(in: cluster.reader).isEmpty)
+
+    next.editGroup { group in
+      group.name = "renamed"
+      group.update = UpdateStrategy()
+      group.update?.maxParallel = 1
+      group.update?.canary = 1
+    }
+    #expect(next.canaryVolumeProblems(in: cluster.reader).count == expected)
+    #expect(next.renamingProblems(in: cluster.reader).count == expected)
+  }
+}
