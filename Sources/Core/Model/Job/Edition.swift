@@ -8,8 +8,8 @@ extension Job {
   /// The edition that new versions get. It needs log format 7.
   public static let newestEdition: Int = 1
 
-  /// Whether the version was admitted under edition 1 or later: its templates wait for missing keys, and it asks the
-  /// registry for every tag.
+  /// Whether the version was admitted under edition 1 or later: its templates wait for missing keys, its instances wait for their
+  /// data, and it asks the registry for every tag.
   public var hasSafeDefaults: Bool { edition >= 1 }
 
   /// The job as edition 0 stores it.
@@ -33,6 +33,7 @@ extension TaskGroup {
     for task in tasks.indices {
       for template in tasks[task].templates.indices { group.tasks[task].templates[template].printsMissingKeys = false }
     }
+    for name in volumes.keys { group.volumes[name]?.isInterchangeable = false }
     return group
   }
 }
