@@ -4,7 +4,7 @@ internal import Linux
 /// The files and directories of the host that hold the agent's secrets. Their modes are often 644, so tasks get them empty.
 enum PrivatePaths {
   /// Where an installation keeps its configuration and its environment. A migrated host has the same keys in Nomad's directory.
-  /// Only what exists at a task's start can be covered, so all units are: `systemctl edit` creates the directory of a drop-in.
+  /// A new path is covered only after a moment, so all units are: `systemctl edit` creates the directory of a drop-in.
   private static let usual: [String] = [
     "/etc/default/serai", "/etc/nomad.d", "/etc/serai.d", "/etc/sysconfig/serai", "/etc/systemd/system",
   ]

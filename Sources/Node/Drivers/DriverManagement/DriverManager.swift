@@ -62,6 +62,7 @@ package actor DriverManager {
     node: Identifier, changed: @escaping @Sendable () async -> Void,
     event: @escaping @Sendable (Identifier, String, String) async -> Void
   ) async {
+    if !configuration.privatePaths.isEmpty { Task { await keepPrivatePathsCovered() } }
     await renewDrivers(node: node)
     await devices.handOver(known: [RDMADevices.name]) { _, _ in }
     await plugins.start(
@@ -182,6 +183,15 @@ package actor DriverManager {
 
     if let data = configuration.dataDirectory { hidden += ["\(data)/audit", "\(data)/server"] }
     return hidden + configuration.privatePaths
+  }
+
+  private func keepPrivatePathsCovered() async {
+    let shown = configuration.chrootEnvironment.map { Array($0.keys) } ?? ChrootEntry.defaults.map(\.source)
+    do { try await link.keepCovers(below: shown) { [log] in log.error($0) } } catch {
+      log.error(
+        "failed to watch the agent's configuration: running tasks can read what replaces it until the agent restarts",
+        ["error": "\(error)"])
+    }
   }
 
   private static func closeAgentPorts(_ configuration: ClientConfiguration, log: Logger) async {

@@ -74,6 +74,7 @@ public struct SupervisedTasks: Sendable {
     defer { withExtendedLifetime(files) {} }
     let allocation: String = task.directories.allocation
     let roots = preparesRoots && sandbox.root?.entries.isEmpty == false ? link.roots : nil
+    let changeCount = roots?.covers.changeCount
     let resolved = await roots?.resolvingEntries(of: sandbox, narrowedTo: shown)
     let silence: [String] = (resolved?.host.silentMounts ?? []).map {
       "The mount \($0) does not answer, and is left out"
@@ -116,6 +117,9 @@ public struct SupervisedTasks: Sendable {
     do throws(SupervisorError) {
       let status = try await link.start(
         spec, mounts: (secrets.map { [$0.number] } ?? []) + files.map { $0.descriptor.number })
+      if let covers = roots?.covers, covers.changeCount != changeCount {
+        notes += await covers.coverTasks(only: spec.id)
+      }
       var handle = TaskHandle(
         driver: driver, id: spec.id, pid: Int(status.pid), startedAt: Timestamp(nanoseconds: status.startedNanoseconds),
         memoryBytes: Int(clamping: sandbox.limits.memoryBytes ?? 0), notes: notes + status.notes)

@@ -39,6 +39,11 @@ public actor SupervisorLink {
     lostProcess = handler
   }
 
+  /// Keeps the agent's paths covered in running tasks, for as long as this process lives. See `CoverWatch.run`.
+  public nonisolated func keepCovers(below shown: [String], report: @Sendable (String) -> Void) async throws {
+    try await roots?.covers.run(below: shown, report: report)
+  }
+
   func noteMemoryLimit(_ bytes: Int?, of id: String) { memoryLimits[id] = bytes }
 
   /// The connection, made first if there is none; starts a supervisor if none runs.

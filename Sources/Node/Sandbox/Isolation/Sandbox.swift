@@ -254,6 +254,12 @@ public struct ChrootEntry: Sendable, Equatable, Hashable {
   /// The source of the bind, or the lower layer of the overlay.
   var shownDirectory: String { snapshots[source] ?? source }
 
+  /// Where an assembled entry's bind is seen whole. It lies beside the entry, so that the host's relative links still hold.
+  public var hostPlace: String {
+    let names = target.pathSegments.map(String.init)
+    return Child.path(of: names.dropLast() + [".host-" + (names.last ?? "")])
+  }
+
   /// Whether it is one of `defaults`, or what such a link leads to on a host with a merged /usr.
   var isSystemDirectory: Bool {
     (source == target || source == "/usr" + target) && Self.defaults.contains { $0.target == target }

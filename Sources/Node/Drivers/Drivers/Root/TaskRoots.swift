@@ -22,6 +22,7 @@ public final class TaskRoots: Sendable {
   }
 
   let snapshots: HostSnapshots
+  let covers: CoverWatch
   private let settings: Settings
   /// By device, whether its file system can map ids.
   private let mappable: Mutex<[UInt64: Bool]> = .init([:])
@@ -31,6 +32,7 @@ public final class TaskRoots: Sendable {
   /// - Parameter runtimeDirectory: the supervisor's, whose records tell which snapshots are in use.
   init(_ settings: Settings, runtimeDirectory: String) {
     self.settings = settings
+    covers = CoverWatch(paths: settings.agentDirectories, runtimeDirectory: runtimeDirectory)
     snapshots = HostSnapshots(
       store: settings.stateDirectory + "/copies", runtimeDirectory: runtimeDirectory,
       copiesEverything: settings.copiesLargeDirectories)

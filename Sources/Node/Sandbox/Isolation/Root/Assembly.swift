@@ -18,31 +18,27 @@ extension Child {
   private struct Assembly {
     let entry: ChrootEntry
     let reader: String
-    /// Where the entry's bind is seen whole. It lies beside the entry, so that the host's relative links still hold.
-    let hostPlace: String
     /// These are left to later steps.
     let mountTargets: [String]
     /// Copies have the job's files already. They only need a mount point that the host cannot remove.
     let copyTargets: [String]
 
-    func hostPath(of target: String) -> String { hostPlace + target.dropFirst(entry.target.count) }
+    func hostPath(of target: String) -> String { entry.hostPlace + target.dropFirst(entry.target.count) }
     func hasMount(below target: String) -> Bool { (mountTargets + copyTargets).contains { $0.hasPrefix(target + "/") } }
   }
 
   /// Covers a bound entry with an assembled directory, if the job adds anything to it.
   mutating func assemble(_ entry: ChrootEntry, reader: String) throws(SystemError) {
-    var parent = entry.target.pathSegments.map(String.init)
-    let name = parent.popLast() ?? ""
     let assembly = Assembly(
-      entry: entry, reader: reader, hostPlace: Self.path(of: parent + [".host-" + name]),
-      mountTargets: laterTargets(below: entry), copyTargets: targets(of: entry.separateDirectories, in: entry))
+      entry: entry, reader: reader, mountTargets: laterTargets(below: entry),
+      copyTargets: targets(of: entry.separateDirectories, in: entry))
     let hasJobFiles = try !jobEntries(at: entry.target).isEmpty
     guard hasJobFiles || assembly.hasMount(below: entry.target) else { return }
     if hasJobFiles { try showJobFiles() }
 
     let bound = try openTarget(entry.target, directory: true, followLinks: false)
     try DetachedMount.clone(bound, recursive: true)
-      .attach(to: try openTarget(assembly.hostPlace, directory: true, followLinks: false))
+      .attach(to: try openTarget(entry.hostPlace, directory: true, followLinks: false))
 
     let memory = try DetachedMount.create(
       type: "tmpfs", options: [("mode", "755")] + taskOwner, attributes: [.noSetuid, .noDevices])

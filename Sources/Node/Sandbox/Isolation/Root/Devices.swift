@@ -214,6 +214,13 @@ public enum Templates {
     name != "console" && !deviceNames.contains(name) && !name.hasPrefix(agentPrefix)
   }
 
+  /// Returns a read-only mount of an empty directory or file.
+  static func cover(isDirectory: Bool, in path: String) throws(SystemError) -> DetachedMount {
+    let cover = try DetachedMount.clone(path: "\(path)/\(isDirectory ? emptyDirectory : emptyFile)", recursive: false)
+    try cover.set([.readOnly, .noSetuid, .noDevices, .noExecute])
+    return cover
+  }
+
   /// Makes what is missing below an existing directory that only root can enter.
   public static func prepare(at path: String, cgroups: any CgroupDriver) throws(SystemError) {
     try Files.removeTree("\(path)/\(copies)")

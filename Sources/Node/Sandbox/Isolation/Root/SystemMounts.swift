@@ -89,10 +89,7 @@ extension Child {
   /// A cover to attach. The first is made read-only; the others are copies of it.
   func newCover(isDirectory: Bool) throws(SystemError) -> DetachedMount {
     if let first = covers[isDirectory] { return try DetachedMount.clone(first.descriptor, recursive: false) }
-    let cover = try DetachedMount.clone(
-      path: "\(resources.templates)/\(isDirectory ? Templates.emptyDirectory : Templates.emptyFile)", recursive: false)
-    try cover.set([.readOnly, .noSetuid, .noDevices, .noExecute])
-    return cover
+    return try Templates.cover(isDirectory: isDirectory, in: resources.templates)
   }
 
   func protect(_ path: String) throws(SystemError) {

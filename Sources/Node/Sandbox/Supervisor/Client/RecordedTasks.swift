@@ -13,4 +13,11 @@ public enum RecordedTasks {
     for id in try runtime.taskIDs() { sandboxes[id] = try runtime.task(id).readRecord()?.spec.sandbox }
     return sandboxes
   }
+
+  /// A task's root; nil unless the task runs in one. Blocks.
+  public static func root(ofTask id: String, in runtimeDirectory: String) throws(SystemError) -> RunningRoot? {
+    let runtime: RuntimeDirectory = .init(path: runtimeDirectory)
+    guard let record = try runtime.task(id).readRecord() else { return nil }
+    return RunningRoot(of: record.spec.sandbox, pid: record.pid, templates: runtime.templatesPath)
+  }
 }

@@ -42,6 +42,24 @@ import Testing
     #expect(hidden(["opt/app/7/version", "opt/app", "opt/app"]) == ["/opt/app"])
   }
 
+  @Test func aRunningTaskKeepsWhatTheNodeShowsOnPurpose() throws {
+    var sandbox = layOut(opt).sandbox
+    let path = folder.file("opt/app/7")
+    let host = HostView(agentDirectories: [path])
+    #expect(host.hiddenPlaces(in: sandbox) == ["/opt/app/7": path, "/.host-opt/app/7": path])
+
+    sandbox.mounts = [.bind(folder.file("opt/app"), at: "/opt/app")]
+    #expect(host.hiddenPlaces(in: sandbox) == ["/.host-opt/app/7": path])
+
+    sandbox.mounts = []
+    sandbox.root?.entries.append(ChrootEntry(path, "/opt/app/7"))
+    #expect(host.hiddenPlaces(in: sandbox) == ["/.host-opt/app/7": path])
+  }
+
+  @Test func aProcessOfTheHostIsNoTasksRoot() throws {
+    #expect(RunningRoot(of: layOut(opt).sandbox, pid: try Proc.ownPID(), templates: folder.path) == nil)
+  }
+
   @Test(arguments: [(0o644, ["opt/app/7"]), (0o600, [])] as [(UInt32, [String])])
   func aReadableFileOfTheAgentIsHiddenInASnapshot(mode: UInt32, copied: [String]) throws {
     try FileDescriptor.open(folder.file("opt/app/7/version")).setPermissions(mode)
