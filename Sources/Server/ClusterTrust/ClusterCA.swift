@@ -63,7 +63,7 @@ public struct ClusterCA: Sendable, Equatable {
       try KeyAlgorithm.ecdsa.generate(), as: subject, isAuthority: false, issuer: try signer())
   }
 
-  /// The first gossip key of a cluster that was open. Every server derives the same, so nobody has to send it.
+  /// The first gossip key of a cluster that has none. Every server derives the same.
   public func gossipKey() throws -> [UInt8] { try Digest.hmac(Array("gossip key".utf8), key: key, .sha256) }
 
   /// The code that proves that a holder of this CA has written `message`.

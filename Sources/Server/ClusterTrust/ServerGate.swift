@@ -113,6 +113,8 @@ public final class ServerGate: Sendable {
       answer.gossipKeys = try gossipKeys()
       guard let ca, try files.use(token: token.fields.id, for: attempt) else { return nil }
       answer.caKey = Blob(ca.key)
+      // Each closed server has been offered this key, and encrypts from the new server's first packet on.
+      if answer.gossipKeys.isEmpty, mode == .closed { answer.gossipKeys = [Blob(try ca.gossipKey())] }
       return answer
     }
   }

@@ -128,6 +128,7 @@ import Testing
       try await until("the second server is a member") {
         try await first.serai(["operator", "raft", "list-peers"]).output.contains(second.name)
       }
+      try await until("gossip has a key") { Files.exists(first.dataFolder + "/server/serf.keyring") }
     }
   }
 

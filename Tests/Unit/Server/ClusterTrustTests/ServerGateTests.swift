@@ -113,6 +113,16 @@ import Transport
     for machine in [changed, lagging] { await machine.endpoint.close() }
   }
 
+  @Test(arguments: [true, false]) func aClosedServerWithoutAGossipKeyGivesANewServerOne(isBlank: Bool) async throws {
+    let ca = try ClusterCA.generate()
+    let server = try Machine(ca: ca, isBlank: isBlank)
+    let token = try JoinToken(.server, JoinToken.Fields(), signedBy: ca)
+    let answer = try await server.gate.redeem(token, for: Identifier(high: 1, low: 1))
+    // A cluster that is still closing has servers without the CA.
+    #expect(answer?.gossipKeys == (isBlank ? [Blob(try ca.gossipKey())] : []))
+    await server.endpoint.close()
+  }
+
   @Test func aServersTokenServesOneAttempt() async throws {
     let ca = try ClusterCA.generate()
     let server = try Machine(ca: ca)
