@@ -523,7 +523,8 @@ let testTargets: [Target] = [
   tests(
     "Node/Host/FingerprintTests",
     ["ClientConfig", "Codec", "Fingerprint", "Linux", "Model", "Net", "TestKit", "Workload"]),
-  tests("Node/Host/ServerConnectionTests", ["Codec", "Log", "Model", "ServerConnection", "Storage", "TestKit"]),
+  tests(
+    "Node/Host/ServerConnectionTests", ["Codec", "Log", "Model", "ServerConnection", "Storage", "TestKit", "Transport"]),
   tests("Node/Host/DoctorTests", ["ClientConfig", "Doctor", "Linux", "TestKit"]),
 
   tests("Integrations/LoginTests", ["BaseEncoding", "Codec", "Digests", "HTTP", "JWT", "Login", "Model", "TestKit"]),

@@ -383,6 +383,8 @@ public struct NodeHeartbeatResponse: Record {
   public var serverVersion: String = ""
   /// The cluster's id; `none` while it has none.
   public var clusterID: Identifier = .none
+  /// Whether every server needs a certificate for `server.<region>.nomad`, so that a client loses none by checking that.
+  public var requiresServerNames: Bool = false
 
   /// Every field at its default: zero, empty or absent.
   public init() {}
@@ -402,6 +404,7 @@ public struct NodeHeartbeatResponse: Record {
     v.field(160, "HasOpenAPI", &hasOpenAPI)
     v.field(165, "Pass", &pass)
     v.field(170, "ClusterID", &clusterID)
+    v.field(300, "RequiresServerNames", &requiresServerNames)
   }
 }
 

@@ -439,7 +439,7 @@ struct TLSSection: Record {
   var caFile = ""
   var certFile = ""
   var keyFile = ""
-  /// Servers must have a certificate for `server.<region>.nomad`. Nil leaves that to the `ServerNameWatch`.
+  /// Servers must have a certificate for `server.<region>.nomad`. Nil leaves that to `ServerNameWatch` and `ServerNameMemory`.
   var verifyServerHostname: Bool?
   /// HTTP clients must have a certificate of the CA.
   var verifyHTTPSClient = false

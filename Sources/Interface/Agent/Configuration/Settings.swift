@@ -313,6 +313,8 @@ struct Settings {
     result.supervisorCgroup = supervisorCgroup(stateDirectory: result.stateDirectory).group
     result.httpAddress = advertised(configuration.advertise.http, listeningOn: httpHosts.first ?? "", httpPort)
     result.tlsEnabled = configuration.tls.enableHTTP
+    // A server's own client shares its endpoint.
+    result.followsServerNames = configuration.tls.omitsServerNameCheck && !configuration.server.enabled
     result.nodeMaxAllocations = section.nodeMaxAllocs
     result.version = version
     result.vaults = VaultSettings(configuration.vaults).clusters

@@ -36,7 +36,7 @@ extension Settings {
 
   /// Stands in for a `verify_server_hostname` that is not written. Nil if that is done, or cannot be.
   func serverNameWatch(for endpoint: RPCEndpoint, serverPath: String) throws -> ServerNameWatch? {
-    guard configuration.tls.enableRPC, configuration.tls.verifyServerHostname == nil else { return nil }
+    guard configuration.tls.omitsServerNameCheck else { return nil }
     let marker = serverPath + "/verify-server-hostname"
     if Files.exists(marker) {
       endpoint.requireServerNames()
@@ -91,6 +91,11 @@ extension Settings {
     }
     return found
   }
+}
+
+extension TLSSection {
+  /// Whether `verify_server_hostname` applies, and is not written.
+  var omitsServerNameCheck: Bool { enableRPC && verifyServerHostname == nil }
 }
 
 extension Membership {

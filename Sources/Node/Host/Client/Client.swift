@@ -118,7 +118,7 @@ public actor Client {
     updates.begin(epoch: epoch)
     bootEpoch = await ReportEpoch.ofBoot(epoch, in: store, log: log)
     metadata = try await NodeMetadataStore(fixed: configuration.meta, store: store)
-    let servers: ServerLink = makeServerLink(access, askingVersion)
+    let servers: ServerLink = await makeServerLink(access, askingVersion)
     let changed: @Sendable () async -> Void = { [weak self] in await self?.refreshNode() }
     let features: NodeFeatures = try await NodeFeatures(
       configuration, servers: servers, drivers: drivers, store: store, log: log
@@ -204,7 +204,9 @@ public actor Client {
     }
   }
 
-  private func makeServerLink(_ access: ClusterAccess?, _ askVersion: @escaping ServerLink.VersionQuery) -> ServerLink {
+  private func makeServerLink(_ access: ClusterAccess?, _ askVersion: @escaping ServerLink.VersionQuery) async
+    -> ServerLink
+  {
     var client = ServerLink.Client(
       node: { [weak self] in await self?.node ?? Node() },
       received: { [weak self] message in await self?.received(message) }, updates: updates,
@@ -213,6 +215,10 @@ public actor Client {
       introductionToken: { [token = IntroductionToken(configuration), log] in await token.read(log: log) },
       askVersion: askVersion)
     client.cluster = cluster
+    if configuration.followsServerNames {
+      client.serverNames = await ServerNameMemory(
+        stateDirectory: configuration.stateDirectory, endpoint: endpoint, log: log)
+    }
     return ServerLink(
       endpoint: endpoint, servers: configuration.servers, identity: identity, client: client, log: log.named("rpc"),
       access: access)

@@ -165,6 +165,8 @@ public struct ClientConfiguration: Sendable {
   public var agentPorts: [Int] = []
   /// Whether `httpAddress` speaks TLS.
   public var tlsEnabled = false
+  /// Whether the servers decide if this client checks their certificates' names.
+  public var followsServerNames: Bool = false
   /// This program's version.
   public var version = ""
   /// The version of Nomad whose interface this program has: `${attr.nomad.version}`, which jobs put constraints on.

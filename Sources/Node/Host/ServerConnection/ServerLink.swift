@@ -30,6 +30,8 @@ package actor ServerLink {
     var askVersion: VersionQuery
     /// Nil for a client that joins any cluster.
     package var cluster: ClusterMemory?
+    /// Nil for a client whose configuration decides.
+    package var serverNames: ServerNameMemory?
 
     package init(
       node: @escaping @Sendable () async -> Node, received: @escaping @Sendable (NodeAllocationsMessage) async -> Void,
@@ -415,13 +417,18 @@ package actor ServerLink {
     if await client.hasAllocations() || hasVolumes { request.clusterID = remembered }
     if let access { request = await access.complete(request) }
     let answer: NodeHeartbeatResponse = try await Self.call(ClientRPC.register, request, over: connection)
-    await client.cluster?.remember(answer.clusterID)
+    await remember(answer)
     try await access?.registered(answer, over: connection)
     var generator: SystemRandomNumberGenerator = SystemRandomNumberGenerator()
     acceptance = (Identifier(using: &generator), node, Clock.realtimeNanoseconds)
     learn(answer.servers)
     heard(answer, over: connection)
     return answer
+  }
+
+  private func remember(_ answer: NodeHeartbeatResponse) async {
+    await client.cluster?.remember(answer.clusterID)
+    await client.serverNames?.follow(isRequired: answer.requiresServerNames)
   }
 
   private func heard(_ answer: NodeHeartbeatResponse, over connection: RPCConnection) {
@@ -489,7 +496,7 @@ package actor ServerLink {
         log.info("the servers do not know this node any more, registering again")
         answer = try await register(await client.node(), over: connection)
       }
-      await client.cluster?.remember(answer.clusterID)
+      await remember(answer)
       learn(answer.servers)
       heard(answer, over: connection)
       if hasUnreportedChange { Task { await registerAgain() } }

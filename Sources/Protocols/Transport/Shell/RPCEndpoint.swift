@@ -103,7 +103,11 @@ public final class RPCEndpoint: Sendable {
   public func refuseUnprovenServers(with refusal: RPCError) { core.refuseUnprovenServers(with: refusal) }
 
   /// From now on a server's certificate must have its name, even without `RPCSecurity.serverName`. Closes the connections of others.
-  public func requireServerNames() { core.requireServerNames() }
+  /// - Parameter isRequired: false takes that back.
+  public func requireServerNames(_ isRequired: Bool = true) { core.requireServerNames(isRequired) }
+
+  /// Whether a server's certificate must have its name, for either reason.
+  public var requiresServerNames: Bool { core.requiresServerNames }
 
   /// What peers are told about this agent.
   public var ourselves: RPCPeer { core.configuration.ourselves }
@@ -215,8 +219,10 @@ final class EndpointCore: Sendable {
 
   func refuseUnprovenServers(with refusal: RPCError) { state.withLock { $0.unprovenServerRefusal = refusal } }
 
-  func requireServerNames() {
-    state.withLock { $0.requiresServerNames = true }
+  var requiresServerNames: Bool { state.withLock { $0.security?.serverName != nil || $0.requiresServerNames } }
+
+  func requireServerNames(_ isRequired: Bool) {
+    state.withLock { $0.requiresServerNames = isRequired }
     for connection in connectionList {
       if let refusal = refusal(of: connection) { connection.close(refusal) }
     }
@@ -231,7 +237,7 @@ final class EndpointCore: Sendable {
     guard peer.role == .server || isDialled else { return nil }
     guard connection.isEncrypted else { return state.withLock { $0.unprovenServerRefusal } }
 
-    guard state.withLock({ $0.security?.serverName != nil || $0.requiresServerNames }) else { return nil }
+    guard requiresServerNames else { return nil }
     let name = RPCSecurity.serverName(in: peer.region)
     let names = connection.certificateNames
     guard !names.contains(name) else { return nil }

@@ -65,6 +65,9 @@ final class PeerLinks: Sendable {
   /// `RPCEndpoint.isFollowedUp`.
   var isFollowedUp: Bool { contents.withLock { $0.endpoint }?.isFollowedUp ?? false }
 
+  /// See `RPCEndpoint.requiresServerNames`.
+  var requiresServerNames: Bool { contents.withLock { $0.endpoint }?.requiresServerNames ?? false }
+
   /// Ends all connections.
   func close() {
     let links = contents.withLock { contents in

@@ -230,6 +230,7 @@ struct NodeRPC: Subsystem {
     response.clusterID = reader.clusterID
     response.enforcesACLs = configuration.acl.isEnabled
     response.hasOpenAPI = configuration.acl.isOpen
+    response.requiresServerNames = links.requiresServerNames
     response.serverVersion = SeraiVersion.text
     response.agreesOnImages = true
     response.rollsOutTemplates = configuration.duties.rollsOutTemplates
