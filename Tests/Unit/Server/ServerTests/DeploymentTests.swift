@@ -281,7 +281,7 @@ import Testing
   }
 
   /// - Parameter changesTasks: otherwise only the count has failed, and a new one replaces nothing.
-  @Test(arguments: [true, false]) func scalingAFailedVersionWarns(changesTasks: Bool) async throws {
+  @Test(arguments: [true, false]) func scalingDoesNotDeployFailedTasksAgain(changesTasks: Bool) async throws {
     let server = try await TestServer()
     let node = try await deployed(server, rolling())
     try await server.run(changesTasks ? rolling(150) : rolling(count: 3))
@@ -291,9 +291,12 @@ import Testing
     var request = ScalingRequest()
     request.count = 4
     request.target = ["Group": "web"]
-    let response = try await server.server.jobs.scale(JobKey("default", "web"), request, namespace: "default")
+    _ = try await server.server.jobs.scale(JobKey("default", "web"), request, namespace: "default")
+    try await server.settle()
 
-    #expect(response.warnings.contains("`serai job revert -namespace default web 0`") == changesTasks)
+    let deployment = try #require(server.deployment("web"))
+    #expect(deployment.jobVersion == 2)
+    #expect((deployment.status == .failed) == changesTasks)
     await node.close()
     try await server.remove()
   }

@@ -39,7 +39,7 @@ import Testing
     try await node.report(server.reader.allocations(onNode: node.id).map(\.value.id), .failed, on: server)
 
     for job in jobs {
-      _ = try await server.server.jobs.deregister(JobKey("default", job.id ?? ""), purge: round % 2 == 0)
+      _ = try await server.server.jobs.deregister(JobKey("default", job.id), purge: round % 2 == 0)
     }
     try await server.settle()
     try await node.runAll(server)
