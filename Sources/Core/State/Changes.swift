@@ -83,6 +83,14 @@ public struct Changes: Sendable {
     }
   }
 
+  /// The names of the node pools that were written or deleted.
+  public var nodePoolNames: [String] {
+    guard tables.contains(.nodePools) else { return [] }
+    return records.compactMap {
+      if case .row(let row) = $0 { row.row(of: NodePoolTable.self)?.value.name } else { nil }
+    }
+  }
+
   /// Calls `body` with each job that has changed, or whose allocations, nodes, evaluations or deployments have; perhaps repeatedly.
   public func forEachJob(_ body: (JobKey) -> Void) {
     for key in jobsWithChangedContact { body(key) }

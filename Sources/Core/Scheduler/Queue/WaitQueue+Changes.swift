@@ -16,7 +16,6 @@ extension WaitQueue {
     var outdatesReservations: Bool = false
     /// Whether nodes or services have changed, and with them what fits once all batch work has ended.
     var outdatesProspects: Bool = false
-    var changesRules: Bool = false
   }
 
   /// The queue of a state. Every class is tried once.
@@ -62,6 +61,7 @@ extension WaitQueue {
     for record in changes.records { note(record, state, columns, &effects) }
 
     for key in effects.jobs.sorted() { park(key, state, columns, &effects) }
+    noteRules(changes, state, &effects)
     lastAttempt = nil
 
     for key in effects.services {
@@ -83,14 +83,12 @@ extension WaitQueue {
   }
 
   private mutating func carryOut(_ effects: consuming Effects, _ columns: NodeColumns) {
-    let woken: [ParkedJobs.ClassID] =
-      effects.changesRules ? Array(parked.classes.keys) : effects.woken.compactMap { parked.members[$0]?.classID }
-    let outdatesProspects: Bool = effects.outdatesProspects || effects.changesRules
-    if outdatesProspects { book.forgetProspects() }
+    let woken: [ParkedJobs.ClassID] = effects.woken.compactMap { parked.members[$0]?.classID }
+    if effects.outdatesProspects { book.forgetProspects() }
     for id in woken { book.prospects[id] = nil }
 
     // Reservations are made again when the next job needs them. What they have kept waiting may fit by then.
-    if effects.outdatesReservations || outdatesProspects {
+    if effects.outdatesReservations || effects.outdatesProspects {
       effects.freedNodes += book.round.reservations.flatMap(\.reservation.claims.keys)
       if !book.round.quotas.isEmpty { effects.events.insert(.quotaReservationsChanged) }
       book.round = ReservationBook.Round()
@@ -138,7 +136,6 @@ extension WaitQueue {
 
     case .row(let row):
       switch row.table {
-      case .nodePools, .namespaces, .quotas: effects.changesRules = true
       case .csiVolumes, .csiPlugins, .csiClaims, .hostVolumes, .hostVolumeClaims:
         effects.events.insert(.volumesChanged)
         effects.outdatesProspects = true
@@ -146,6 +143,30 @@ extension WaitQueue {
       }
 
     case .deployment, .deploymentRemoved, .schedulerConfiguration, .service, .serviceRemoved: break
+    }
+  }
+
+  /// Wakes the classes that a changed namespace, node pool or quota applies to. A class has one namespace and one pool.
+  private func noteRules(_ changes: Changes, _ state: StateReader, _ effects: inout Effects) {
+    let changesQuotas: Bool = changes.tables.contains(.quotas)
+    let namespaces: [String] = changes.namespaces.map(\.name) + changes.deletedNamespaces
+    let pools: [String] = changes.nodePoolNames
+    guard changesQuotas || !namespaces.isEmpty || !pools.isEmpty else { return }
+
+    func isAffected(_ key: JobKey) -> Bool {
+      if changesQuotas || namespaces.contains(key.namespace) { return true }
+
+      // A namespace that joins or leaves a quota changes what is left for the others.
+      if !namespaces.isEmpty, state.quotaName(of: key.namespace) != nil { return true }
+
+      // It may be an earlier version that waits.
+      return state.job(key)?.versions.contains { pools.contains($0.spec.value.nodePool ?? "default") } == true
+    }
+
+    for entry in parked.classes.values {
+      guard let job = entry.head?.job, isAffected(job) else { continue }
+      effects.woken.insert(job)
+      effects.outdatesProspects = true
     }
   }
 

@@ -37,10 +37,16 @@ extension State {
     if let expected = payload.expectedIndex, expected != old.modifyIndex {
       throw .indexMismatch(expected: expected, found: old.modifyIndex)
     }
-    reader.schedulerConfiguration = payload.configuration
-    reader.schedulerConfiguration.createIndex = old.createIndex == 0 ? reader.index : old.createIndex
-    reader.schedulerConfiguration.modifyIndex = reader.index
-    changes.records.append(.schedulerConfiguration)
+    var new = payload.configuration
+    new.createIndex = old.createIndex
+    new.modifyIndex = old.modifyIndex
+
+    // The leader rebuilds its queue for this record. Tools that apply the same settings again and again must not cause that.
+    if new != old { changes.records.append(.schedulerConfiguration) }
+
+    if new.createIndex == 0 { new.createIndex = reader.index }
+    new.modifyIndex = reader.index
+    reader.schedulerConfiguration = new
     changes.tables.insert(.schedulerConfiguration)
   }
 
