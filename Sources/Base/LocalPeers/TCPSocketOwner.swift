@@ -33,26 +33,41 @@ public struct TCPSocketOwner: Sendable {
   public func holder() -> LocalProcess? {
     // A script makes one connection after another, and a command is among the newest processes.
     let last = Self.lastHolder.load(ordering: .relaxed)
-    guard let pid = isHeld(by: last) ? last : Self.processesNewestFirst().first(where: isHeld) else { return nil }
-    Self.lastHolder.store(pid, ordering: .relaxed)
+    if let process = holder(last) { return process }
 
-    // The second look shows that the process id has not gone to another process meanwhile.
-    guard let process = LocalProcess(pid: pid), process.uid == uid, isHeld(by: pid) else { return nil }
-    return process
+    for pid in Self.processesNewestFirst() where pid != last {
+      guard let process = holder(pid) else { continue }
+      Self.lastHolder.store(pid, ordering: .relaxed)
+      return process
+    }
+    return nil
   }
 
   private static let lastHolder: Atomic<Int32> = Atomic(0)
+  private static let lastDescriptor: Atomic<Int32> = Atomic(0)
+  /// How many descriptors from `lastDescriptor` on are tried before all are listed.
+  private static let guessedDescriptors: Int32 = 4
 
-  private func isHeld(by pid: Int32) -> Bool {
+  /// The process, if it is the socket's user's and has it open.
+  private func holder(_ pid: Int32) -> LocalProcess? {
     // Each call fails for a process that has ended.
     guard (try? FileStatus.of("/proc/\(pid)"))?.uid == uid,
-      let folder = try? FileDescriptor.open("/proc/\(pid)/fd", [.readOnly, .directory]),
-      let entries = try? folder.entries()
-    else { return false }
+      let folder = try? FileDescriptor.open("/proc/\(pid)/fd", [.readOnly, .directory])
+    else { return nil }
 
     let link = "socket:[\(inode)]"
-    for entry in entries.reversed() where (try? folder.readSymbolicLink(entry.name)) == link { return true }
-    return false
+    func isSocket(_ descriptor: Int32) -> Bool { (try? folder.readSymbolicLink(String(descriptor))) == link }
+
+    // The connections of a pool have neighbouring descriptors. To list all for each would cost the square of their number.
+    let last = Self.lastDescriptor.load(ordering: .relaxed)
+    let guessed = (last..<last + Self.guessedDescriptors).first(where: isSocket)
+    guard let descriptor = guessed ?? (try? folder.entries())?.compactMap({ Int32($0.name) }).last(where: isSocket)
+    else { return nil }
+    Self.lastDescriptor.store(descriptor, ordering: .relaxed)
+
+    // The folder belongs to a process and not to its id. So the second look shows that the id has not been reused meanwhile.
+    guard let process = LocalProcess(pid: pid), process.uid == uid, isSocket(descriptor) else { return nil }
+    return process
   }
 
   /// Process ids wrap around, so this is only the likely order.

@@ -71,6 +71,13 @@ import Testing
     let client = try SocketAddress(boundTo: connection.number)
     #expect(TCPSocketOwner(connectedFrom: client, to: server)?.holder()?.pid == getpid())
 
+    // The search begins at the descriptor that it has found last.
+    let later = try server.dial(timeout: .seconds(60))
+    for address in [try SocketAddress(boundTo: later.number), client] {
+      #expect(TCPSocketOwner(connectedFrom: address, to: server)?.holder()?.pid == getpid())
+    }
+    try later.close()
+
     // A child that another test is starting may hold a copy, so closing alone would not end the connection.
     shutdown(connection.number, Int32(SHUT_RDWR))
     try connection.close()
