@@ -22,10 +22,27 @@ struct ListFilter {
 
   /// Returns what this filter looks at for each allocation.
   var allocationRecord: (StoredAllocation) -> FilteredAllocation {
-    guard expression?.fields.isSubset(of: FilteredAllocation.fieldsOfStub) == false else {
-      return { FilteredAllocation(stub: AllocationListStub(of: $0)) }
+    let fields: Set<String> = expression?.fields ?? []
+    guard fields.subtracting(["Job"]).isSubset(of: FilteredAllocation.fieldsOfStub) else {
+      return { FilteredAllocation(whole: $0.allocation(includingJob: true)) }
     }
-    return { FilteredAllocation(whole: $0.allocation(includingJob: true)) }
+    guard fields.contains("Job") else { return { FilteredAllocation(stub: AllocationListStub(of: $0)) } }
+
+    // The allocations of a job version mostly follow each other.
+    var version: Shared<Job>?
+    var ofVersion = FilteredAllocation()
+    return { allocation in
+      if version !== allocation.job {
+        var job: Job = allocation.job.value
+        job.fillServersFields()
+        ofVersion.job = job
+        version = allocation.job
+      }
+
+      var record: FilteredAllocation = ofVersion
+      if fields.count > 1 { record.stub = AllocationListStub(of: allocation) }
+      return record
+    }
   }
 
   /// - Throws: also when the budget is used up or the caller has left.
@@ -41,7 +58,7 @@ struct ListFilter {
   }
 }
 
-/// An allocation as a filter sees it. It is expanded, with its job and resources, only for a filter that needs more than its stub.
+/// An allocation as a filter sees it. It is expanded only for a filter that needs more than its stub and its job.
 struct FilteredAllocation: Record {
   /// The fields that are the same in `AllocationListStub` and `Allocation`.
   static let fieldsOfStub: Set<String> = [
@@ -51,9 +68,11 @@ struct FilteredAllocation: Record {
   ]
 
   var stub: AllocationListStub?
+  @Indirect var job: Job? = nil
   @Indirect var whole: Allocation? = nil
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    if !_job.isZero { v.field(320, "Job", &_job) }
     stub?.visit(&v)
     var expanded = whole
     expanded?.visit(&v)

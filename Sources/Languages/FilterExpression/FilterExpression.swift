@@ -38,9 +38,29 @@ public struct FilterExpression: Sendable {
 /// What a selector leads to.
 private enum Datum {
   case record(any Record)
+  /// An optional record, or one inside it. It behaves like its JSON object, which is made only if a selector ends here.
+  case part(any Record)
   case value(JSONValue)
   /// A key that the map has not.
   case absent
+
+  init(encoding value: some FieldValue) {
+    // What the codec wrote is JSON; there is nothing in it to refuse.
+    self = .value((try? JSON.decode(JSONValue.self, from: JSON.encode(value))) ?? .null)
+  }
+}
+
+/// A field that holds a record or nothing.
+private protocol OptionalRecord {
+  var record: (any Record)? { get }
+}
+
+extension Optional: OptionalRecord where Wrapped: Record {
+  fileprivate var record: (any Record)? { self }
+}
+
+extension Indirect: OptionalRecord where Value: Record {
+  fileprivate var record: (any Record)? { wrappedValue }
 }
 
 private struct Evaluation {
@@ -75,6 +95,8 @@ private struct Evaluation {
     for part in names[selector.path[0]] == nil ? selector.path[...] : selector.path.dropFirst() {
       datum = try member(part, of: datum, selector)
     }
+    if case .part(let part) = datum { datum = Datum(encoding: part) }
+
     func holds(_ bindings: [(String, Datum)]) throws(FilterError) -> Bool {
       var inner = self
       for (name, datum) in bindings { inner.names[name] = datum }
@@ -108,6 +130,7 @@ private struct Evaluation {
       case .absent: return (match.operation == .isEmpty || match.operation == .isNil) != match.isNegated
       case .record where match.operation == .isNil: return match.isNegated
       case .record: throw FilterError("\"\(match.selector)\" has fields of its own: name one of them")
+      case .part(let part): return try result(of: match, at: Datum(encoding: part), path)
       case .value(let value): return try compare(match, value) != match.isNegated
       }
     }
@@ -131,6 +154,11 @@ private struct Evaluation {
         )
       }
       return found
+    case .part(let part):
+      var finder = FieldFinder(name: name)
+      finder.look(into: part)
+      if case .record(let inner) = finder.found { return .part(inner) }
+      return finder.found ?? .absent
     case .value(.object(let object)): return object[name].map { .value($0) } ?? .absent
     case .value(.array(let elements)) where UInt(name) != nil:
       guard let index = Int(name), elements.indices.contains(index) else { return .absent }
@@ -246,11 +274,12 @@ private struct FieldFinder: FieldVisitor {
     }
     if T.self == String.self, let text = value as? String {
       found = .value(.string(text))
-    } else if let record = value as? any Record {
+    } else if T.self is any Record.Type, let record = value as? any Record {
       found = .record(record)
+    } else if T.self is any OptionalRecord.Type, let optional = value as? any OptionalRecord {
+      found = optional.record.map(Datum.part) ?? .value(.null)
     } else {
-      // What the codec wrote is JSON; there is nothing in it to refuse.
-      found = .value((try? JSON.decode(JSONValue.self, from: JSON.encode(value))) ?? .null)
+      found = Datum(encoding: value)
     }
   }
 }

@@ -14,7 +14,10 @@ import Testing
       }
 
       let stub = try shown(byFilter: "Name == a")
-      let whole = try shown(byFilter: "Name == a or Job.Priority == 1")
+      let whole = try shown(byFilter: "Name == a or AllocatedResources is nil")
+      let withJob = try shown(byFilter: "Name == a or Job.Priority == 1")
+      #expect(withJob["Job"] == whole["Job"] && withJob["Name"] == whole["Name"])
+      #expect(try shown(byFilter: "Job.Priority == 1")["Job"] == whole["Job"])
       #expect(stub["Job"] == nil && whole["Job"]?["ID"] == stub["JobID"])
       for field in FilteredAllocation.fieldsOfStub {
         #expect(stub[field] != nil && stub[field] == whole[field], "\(field)")

@@ -47,7 +47,30 @@ struct Sample: Record {
   }
 }
 
+private struct OptionalSamples: Record {
+  @Indirect var boxed: Sample? = Sample()
+  var plain: Sample? = Sample()
+  var missing: Sample?
+
+  mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Boxed", &_boxed)
+    v.field(2, "Plain", &plain)
+    v.field(3, "Missing", &missing)
+  }
+}
+
 @Suite struct FilterExpressionTests {
+  @Test(arguments: ["Boxed", "Plain"]) func anOptionalRecordIsReadLikeItsJSON(field: String) throws {
+    func selects(_ text: String) throws -> Bool { try FilterExpression(text).selects(OptionalSamples()) }
+
+    for rest in [".Count == 3", ".Part.Size == 7", ".Meta.env == prod", " is not nil", ".Part is not empty"] {
+      #expect(try selects(field + rest), "\(rest)")
+      #expect(try !selects("Missing" + rest), "\(rest)")
+    }
+    #expect(try !selects("\(field).Count == 4 or \(field).Nothing == 3 or \(field).Part.Nothing == 3"))
+    #expect(try selects("any \(field).Part as key { key == Size }"))
+  }
+
   @Test(
     arguments: [
       ("ID == a1", true), ("ID==\"a1\"", true), ("ID != `a1`", false), ("Count == 3", true), ("Count == \"0x3\"", true),
