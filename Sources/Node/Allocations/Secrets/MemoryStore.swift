@@ -10,12 +10,17 @@ package struct MemoryStore: Sendable {
   /// What a value belongs to.
   package struct Key: Sendable {
     fileprivate let file: String
+    /// Where a listing has found it.
+    fileprivate let directory: String?
 
     package init(allocation: Identifier, task: String, purpose: String) {
       self.init(file: "\(allocation).\(String(XXHash64.hash(Array(task.utf8)), radix: 16)).\(purpose)")
     }
 
-    fileprivate init(file: String) { self.file = file }
+    fileprivate init(file: String, directory: String? = nil) {
+      self.file = file
+      self.directory = directory
+    }
 
     package var allocation: Identifier? { Identifier(file.prefix { $0 != "." }) }
     package var purpose: Substring { file.split(separator: ".").last ?? "" }
@@ -45,13 +50,16 @@ package struct MemoryStore: Sendable {
   /// Nil if nothing usable is stored.
   package func load<Value: Record>(_ type: Value.Type, _ key: Key) -> Value? {
     // Not lazily: `first` would read the file twice, and trap if it had been removed in between.
-    HostMemory.secrets.paths.compactMap { try? Binary.decode(type, from: Files.read($0 + "/" + key.file)) }.first
+    let directories: [String] = key.directory.map { [$0] } ?? HostMemory.secrets.paths
+    return directories.compactMap { try? Binary.decode(type, from: Files.read($0 + "/" + key.file)) }.first
   }
 
   /// What all agents of this host and user keep.
   package var keys: [Key] {
-    HostMemory.secrets.paths.flatMap { (try? FileDescriptor.open($0, [.readOnly, .directory]).entries()) ?? [] }
-      .map { Key(file: $0.name) }
+    HostMemory.secrets.paths.flatMap { directory in
+      let entries = try? FileDescriptor.open(directory, [.readOnly, .directory]).entries()
+      return (entries ?? []).map { Key(file: $0.name, directory: directory) }
+    }
   }
 
   package func remove(_ key: Key) {

@@ -29,6 +29,7 @@ package actor DriverManager {
   private let rdma: RDMADevices?
   private let log: Logger
   private let sharedFiles: SharedRunFiles = .init()
+  private var fingerprints: [String: DriverFingerprint] = [:]
   /// What the built-in drivers were made with.
   private var basis: (host: HostIsolation, node: Identifier)?
 
@@ -106,10 +107,12 @@ package actor DriverManager {
     all.merge(makeDrivers(host, node: node)) { old, new in old.capabilities.isExternal ? old : new }
   }
 
-  package func describe(_ node: inout Node) async {
+  /// - Parameter probes: false to describe the drivers by their last answers. Some search the host for their programs.
+  package func describe(_ node: inout Node, probes: Bool = true) async {
     // The others are there for tasks of theirs that an earlier agent began.
     for (name, driver) in all where configuration.offersDriver(name) {
-      let found = await driver.fingerprint()
+      if probes || fingerprints[name] == nil { fingerprints[name] = await driver.fingerprint() }
+      guard let found = fingerprints[name] else { continue }
       var info = DriverInfo()
       info.detected = found.detected
       info.healthy = found.healthy

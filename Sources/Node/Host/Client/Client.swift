@@ -41,6 +41,7 @@ public actor Client {
   private var metadata: NodeMetadataStore?
   var registeredNode = Node()
   private var bootEpoch: UInt32?
+  private var lastFingerprint: NodeFingerprint?
   /// As `followAddresses` last saw them.
   private var hostAddresses: Set<IPAddress>?
   var runners: [Identifier: AllocationRunner] = [:]
@@ -220,9 +221,13 @@ public actor Client {
 
   private var hasAllocations: Bool { !runners.isEmpty || !unreadable.isEmpty || !unexplained.isEmpty }
 
-  func fingerprint() async -> NodeFingerprint {
-    let configuration = configuration
-    var found: NodeFingerprint = await BlockingPool.node.run { NodeFingerprint(configuration: configuration) }
+  /// - Parameter probes: false to read only the free space anew.
+  func fingerprint(probes: Bool = true) async -> NodeFingerprint {
+    let earlier: NodeFingerprint? = probes ? nil : lastFingerprint
+    var found: NodeFingerprint = await BlockingPool.node.run { [configuration] in
+      earlier?.withCurrentStorage(configuration) ?? NodeFingerprint(configuration: configuration)
+    }
+    if earlier == nil { lastFingerprint = found }
     found.allocatedBytesInUse = await offeredBytesInUse()
     coreMHz = found.processor.frequencyMHz
     return found
@@ -260,7 +265,7 @@ public actor Client {
     }
   }
 
-  private func makeNode(_ fingerprint: NodeFingerprint) async -> Node {
+  private func makeNode(_ fingerprint: NodeFingerprint, probes: Bool = true) async -> Node {
     var node = Node()
     node.id = identity.id
     node.secretID = identity.secretID
@@ -274,7 +279,7 @@ public actor Client {
     node.attributes[DataCopyRequest.rescuedDisksAttribute] = await rescuedDiskCount()
     node.attributes[DataCopyRequest.restoreAttribute] = await lastRestore()
     await cloud.describe(&node)
-    await drivers.describe(&node)
+    await drivers.describe(&node, probes: probes)
     await features?.describe(&node)
     // The servers' booking of a volume ends when the node lists it.
     let listsOtherVolumes = node.hostVolumes != registeredNode.hostVolumes
@@ -284,12 +289,13 @@ public actor Client {
   }
 
   /// Registers again when something that placements depend on has changed.
-  func refreshNode(evenIfSimilar: Bool = false) async {
+  /// - Parameter probes: false after a change that cannot affect the hardware, the addresses or the drivers.
+  func refreshNode(evenIfSimilar: Bool = false, probes: Bool = true) async {
     // Before the node is registered for the first time there is nothing to correct.
     guard context != nil else { return }
     let current: DriverManager.Table = await drivers.all
     context?.drivers = current
-    let node = await makeNode(await fingerprint())
+    let node = await makeNode(await fingerprint(probes: probes), probes: probes)
     guard evenIfSimilar || NodeFingerprint.differ(node, registeredNode) else { return }
     log.info("this node has changed, registering again")
     registeredNode = node

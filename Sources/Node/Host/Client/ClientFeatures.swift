@@ -12,7 +12,7 @@ extension Client {
     let volume: DynamicHostVolume = try ClientMethod.decoded(request)
     guard let features else { throw RPCError(.unavailable, "the client has not started yet") }
     let outcome: HostVolumeOutcome = await features.perform(request.method, on: volume)
-    await refreshNode()
+    await refreshNode(probes: false)
     return Binary.encode(outcome)
   }
 

@@ -75,6 +75,9 @@ extension Client {
   /// The servers' record of an allocation with this client's newest knowledge in it; nil for one that is not here.
   public func allocation(_ id: Identifier) async -> Allocation? { await runners[id]?.currentAllocation }
 
+  /// Whether the allocation is here, also if it has ended.
+  public func hasAllocation(_ id: Identifier) -> Bool { runners[id] != nil }
+
   /// Waits a moment for an allocation that the servers have just placed here.
   public func waitForArrival(of id: Identifier) async {
     await runnerAdded.wait(for: .seconds(2)) { runners[id] != nil }

@@ -57,6 +57,13 @@ package struct NodeFingerprint: Sendable {
     }
   }
 
+  /// The same host with its present free space. Blocks on the disk.
+  package func withCurrentStorage(_ configuration: ClientConfiguration) -> NodeFingerprint {
+    var current = self
+    current.storage = StorageInfo(ofDirectory: configuration.allocationDirectory)
+    return current
+  }
+
   /// Whether two looks at the same host differ in something that matters to placements or to users.
   package static func differ(_ one: Node, _ other: Node) -> Bool {
     func steady(_ node: Node) -> Node {
