@@ -30,13 +30,19 @@ final class JobLogFollower: Sendable {
     var lastWarning: Int64?
     /// Ends the command.
     var refusal: APIError?
-    /// The allocations are to be listed before the interval is over.
+    /// The allocations are to be listed at once.
     var needsRefresh: Bool = false
+    /// A blocking query reports changes of the allocations, so that they need not be listed at each interval.
+    var isWatching: Bool = false
+    var hasReturned: Bool = false
   }
 
   private static let maxStreams: Int = 40
   private static let maxPolls: Int = 8
   private static let interval: Int64 = 500_000_000
+  /// A large job changes all the time, and each change costs two lists. So the watch pauses this long for each allocation.
+  private static let pausePerAllocation: Int64 = 1_000_000
+  private static let watchPauses: ClosedRange<Int64> = 20_000_000...2 * interval
 
   private let selection: JobLogSelection
   private let invocation: Invocation
@@ -80,9 +86,18 @@ final class JobLogFollower: Sendable {
       }
     }
     note(first)
+
+    try DetachedThread.start(stackBytes: 1 << 20) { [self] in watchAllocations() }
+    defer { state.withLock { $0.hasReturned = true } }
+
     var isFailing: Bool = false
     while true {
-      try serve(until: Clock.monotonicNanoseconds + Self.interval)
+      let isAsked: Bool = try serve(until: Clock.monotonicNanoseconds + Self.interval)
+
+      // A job can end without a change of its allocations, which matters once no log is left to follow.
+      let isQuiet: Bool = state.withLock { $0.isWatching && $0.unfinished > 0 }
+      if isQuiet, !isAsked, !isFailing { continue }
+
       do {
         // Asked first: a job that has ended gets no further allocations.
         let hasEnded: Bool = try state.withLock { $0.unfinished == 0 } && selection.jobHasEnded()
@@ -109,15 +124,35 @@ final class JobLogFollower: Sendable {
     requestEnded.signal()
   }
 
+  /// Calls `refresh` after each change of the job's allocations, until `follow` has returned.
+  private func watchAllocations() {
+    var index: UInt64 = 0
+    while !state.withLock({ $0.hasReturned }) {
+      let answer = selection.waitForChange(after: index)
+      state.withLock { $0.isWatching = answer != nil }
+      if answer != nil { refresh() }
+
+      var pause: Int64 = Self.interval
+      if let answer, answer.index != index {
+        let wanted = Int64(answer.count) * Self.pausePerAllocation
+        pause = min(max(wanted, Self.watchPauses.lowerBound), Self.watchPauses.upperBound)
+      }
+      index = answer?.index ?? 0
+      Clock.sleep(nanoseconds: pause)
+    }
+  }
+
   /// Starts the requests that are due, each on a thread.
-  private func serve(until end: Int64) throws {
+  /// - Returns: whether it has ended early for `refresh`.
+  private func serve(until end: Int64) throws -> Bool {
     repeat {
       if let refusal = state.withLock({ $0.refusal }) { throw refusal }
       while let (entry, isLast, streams) = takeNext() {
         try DetachedThread.start(stackBytes: 1 << 20) { [self] in request(entry, isLast: isLast, streams: streams) }
       }
-      if state.withLock({ exchange(&$0.needsRefresh, with: false) }) { return }
+      if state.withLock({ exchange(&$0.needsRefresh, with: false) }) { return true }
     } while requestEnded.wait(until: end) && Clock.monotonicNanoseconds < end
+    return false
   }
 
   private func takeNext() -> (entry: Entry, isLast: Bool, streams: Bool)? {

@@ -91,6 +91,15 @@ struct JobLogSelection: Sendable {
     }.sorted { ($0.createIndex, $0.name) < ($1.createIndex, $1.name) }
   }
 
+  /// Waits until the job's allocations have changed after `index`, or for some time.
+  /// - Returns: their index and number. Nil for a parent, whose launches have no common index, and if the request fails.
+  func waitForChange(after index: UInt64) -> (index: UInt64, count: Int)? {
+    if isParent { return nil }
+    let answer: (value: [AllocationListStub], index: UInt64)? = try? client.blocking(
+      "/v1/job/\(id.pathEncoded)/allocations", after: index, namespace: namespace)
+    return answer.map { ($0.index, $0.value.count) }
+  }
+
   /// Whether the job is dead or purged.
   func jobHasEnded() throws -> Bool {
     let job: Job? = try client.optional("/v1/job/\(id.pathEncoded)", namespace: namespace)
