@@ -10,10 +10,8 @@ public protocol OfflineTools: Sendable {
 
   /// Reads a snapshot file from end to end, with all its checksums.
   func inspectSnapshot(_ path: String, passphrase: [UInt8]?) throws -> SnapshotInspection
-  /// A snapshot file of at most `limit` bytes, as the servers restore it.
-  func restorableSnapshot(_ path: String, limit: Int, passphrase: [UInt8]?) throws -> (
-    bytes: [UInt8], needsPassphrase: Bool
-  )
+  /// A part of a snapshot file, as the servers restore it.
+  func snapshotBytes(_ path: String, from offset: UInt64, count: Int) throws -> [UInt8]
   /// The records of a snapshot file, without secrets: all, or those that `isWanted` selects.
   func snapshotState(_ path: String, passphrase: [UInt8]?, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue
   /// Removes the secrets from a snapshot file.

@@ -15,10 +15,8 @@ struct AgentTools: OfflineTools {
     try SnapshotTool.inspect(path, passphrase: passphrase)
   }
 
-  func restorableSnapshot(_ path: String, limit: Int, passphrase: [UInt8]?) throws -> (
-    bytes: [UInt8], needsPassphrase: Bool
-  ) {
-    try SnapshotTool.restorable(path, limit: limit, passphrase: passphrase)
+  func snapshotBytes(_ path: String, from offset: UInt64, count: Int) throws -> [UInt8] {
+    try SnapshotTool.bytes(of: path, from: offset, count: count)
   }
 
   func snapshotState(_ path: String, passphrase: [UInt8]?, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue

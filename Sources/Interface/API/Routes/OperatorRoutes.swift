@@ -34,7 +34,7 @@ let operatorRoutes: [Route] = [
     answer.index = state.index(of: .schedulerConfiguration)
     answer.knownLeader = context.knowsLeader
     return try request.json(answer, headers: request.indexHeaders(answer.index))
-  },
+  }.inline(),
   Route([.put, .post], "/v1/operator/scheduler/configuration", .server, .cluster(.operatorWrite)) { request, context in
     let body = try request.requiredBody(SchedulerConfiguration.self)
     let limit: String = "NodeLimitForFeasibilityChecks"
@@ -50,7 +50,7 @@ let operatorRoutes: [Route] = [
       answer.index = try context.theServer().reader.index(of: .schedulerConfiguration)
     }
     return try request.json(answer, headers: request.indexHeaders(answer.index))
-  },
+  }.inline(),
   Route([.get], "/v1/operator/raft/configuration", .server, .management) { request, context in
     let server = try context.theServer()
     let raftStatus = server.raftStatus
@@ -67,7 +67,7 @@ let operatorRoutes: [Route] = [
       return member
     }.sorted { $0.node < $1.node }
     return try request.json(answer)
-  },
+  }.inline(),
   Route([.get], "/v1/operator/snapshot", .server, .cluster(.snapshotSave)) { request, context in
     let snapshots = try context.theServer().snapshots
     let chosen = try passphrase(request)
@@ -83,8 +83,16 @@ let operatorRoutes: [Route] = [
   },
   Route([.put, .post], "/v1/operator/snapshot", .leader, .management) { request, context in
     guard !request.http.body.isEmpty else { throw APIError.badRequest("the body is to be a snapshot") }
-    let (index, unreadable) = try await context.theServer().snapshots.restoreSnapshot(
-      request.http.body, passphrase: try passphrase(request), force: try request.flag("force"))
+    let snapshots = try context.theServer().snapshots
+    let place: SnapshotPiecePlace? = try piecePlace(request)
+    if try request.flag("more") {
+      guard let place else { throw APIError.badRequest("the query's more needs upload and offset") }
+      try await snapshots.keepSnapshotPiece(request.http.body, at: place)
+      return HTTPResponse()
+    }
+
+    let (index, unreadable) = try await snapshots.restoreSnapshot(
+      request.http.body, at: place, passphrase: try passphrase(request), force: try request.flag("force"))
     // The body is documented to be empty.
     var headers = request.indexHeaders(index)
     if unreadable > 0 { headers["X-Serai-Unreadable-Variables"] = "\(unreadable)" }
@@ -130,7 +138,7 @@ let operatorRoutes: [Route] = [
   },
   Route([.get], "/v1/operator/autopilot/configuration", .server, .cluster(.operatorRead)) { request, context in
     try request.json(try context.theServer().reader.autopilotConfiguration)
-  },
+  }.inline(),
   Route([.put, .post], "/v1/operator/autopilot/configuration", .leader, .cluster(.operatorWrite)) { request, context in
     let body = try request.requiredBody(AutopilotConfiguration.self)
     if let option = body.unsupportedOption { throw APIError.badRequest("\(option) is not supported by this version") }
@@ -142,7 +150,7 @@ let operatorRoutes: [Route] = [
       // Somebody else was first: no failure, but nothing was changed.
       return try request.json(false)
     }
-  },
+  }.inline(),
   Route([.get], "/v1/operator/autopilot/health", .leader, .cluster(.operatorRead)) { request, context in
     let servers = try await context.theServer().operations.health()
     var answer = OperatorHealth()
@@ -155,7 +163,7 @@ let operatorRoutes: [Route] = [
     var response = try request.json(answer)
     if !answer.healthy { response.status = .tooManyRequests }
     return response
-  },
+  }.inline(),
 ]
 
 /// The passphrase that seals or opens a snapshot. It travels in a header, because URLs are logged.
@@ -180,4 +188,13 @@ private func peer(_ request: APIRequest) throws(APIError) -> (id: Identifier?, a
     throw .badRequest("id \"\(id)\" was not found in the Raft configuration: a server's id is a UUID")
   }
   return (id.isEmpty ? nil : Identifier(id), address.isEmpty ? nil : address)
+}
+
+/// Nil for a snapshot that comes whole.
+private func piecePlace(_ request: APIRequest) throws(APIError) -> SnapshotPiecePlace? {
+  guard let text = request.query["upload"] else { return nil }
+  guard let upload = Identifier(text) else { throw .badRequest("the query's upload must be a UUID, not \"\(text)\"") }
+
+  let lastOffset: Int = max(HTTPOverRPC.bodyLimit(of: "/v1/operator/snapshot") - request.http.body.count, 0)
+  return SnapshotPiecePlace(upload: upload, offset: try request.integer("offset", in: 0...lastOffset) ?? 0)
 }

@@ -30,6 +30,7 @@ final class ServerDisk: Sendable {
 
   /// Whether another server's snapshot is taking the place of the log.
   private let isInstalling = Mutex(false)
+  let unfinishedUpload: Mutex<SnapshotUpload?> = Mutex(nil)
 
   /// What an earlier start found out: that this disk is older than what the server had promised. It stays so.
   private let damage: String?

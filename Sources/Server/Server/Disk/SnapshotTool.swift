@@ -23,20 +23,12 @@ public enum SnapshotTool {
     }
   }
 
-  /// A file as `Server.restoreSnapshot` takes it.
-  /// - Parameter limit: in bytes.
+  /// Up to `count` bytes of a file as `restoreSnapshot` takes it.
   /// - Throws: `ServerError` saying what is wrong with it.
-  public static func restorable(_ path: String, limit: Int, passphrase: [UInt8]? = nil) throws(ServerError) -> (
-    bytes: [UInt8], needsPassphrase: Bool
-  ) {
-    let inspection: SnapshotInspection = try inspect(path, passphrase: passphrase)
-    let size: UInt64 = inspection.size
-    guard size <= limit else {
-      throw ServerError(.invalid, "\(path) has \(size) bytes, but at most \(limit) can be restored")
-    }
-    return try read(path) { _ in
-      var source = try SnapshotSource(path)
-      return (try source.read(Int(size)), inspection.keyRing.needsPassphrase)
+  public static func bytes(of path: String, from offset: UInt64, count: Int) throws(ServerError) -> [UInt8] {
+    try read(path) { _ in
+      var source = try SnapshotSource(path, from: offset)
+      return try source.read(count)
     }
   }
 

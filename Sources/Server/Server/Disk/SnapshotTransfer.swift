@@ -1,7 +1,8 @@
 internal import Async
-internal import Codec
+public import Codec
 internal import Glibc
 internal import Linux
+internal import Locks
 internal import Raft
 internal import Replica
 internal import State
@@ -11,6 +12,8 @@ internal import Storage
 extension ServerDisk {
   /// Each export holds a few copies of the state's largest record, so callers take turns. Nor must the consensus wait behind them.
   private static let exports: BlockingPool = BlockingPool(named: "server-export", threads: 2)
+  /// How long an upload is kept after a piece.
+  private static let uploadPatience: Duration = .seconds(600)
 
   /// Writes a saved state beside the snapshots.
   func export(_ order: SnapshotOrder, keys: [Blob], passphrase: [UInt8]?) async throws -> (
@@ -23,25 +26,57 @@ extension ServerDisk {
     return (file, size)
   }
 
-  /// Reads a snapshot's file.
-  /// - Throws: `ServerError` for a file that is none, or not whole; `ServerError` naming what to do.
-  func contents(of file: [UInt8], passphrase: [UInt8]?) async throws -> SnapshotFile.Contents {
-    try await blocking { [copy = TemporaryFile(path(for: "import"))] in
+  /// Adds a piece to the upload that it continues, or begins one. The caller owns the upload until it calls `keep`.
+  func receive(_ piece: [UInt8], at place: SnapshotPiecePlace) async throws -> SnapshotUpload {
+    var upload: SnapshotUpload
+    if place.offset == 0 {
       // A database is none either: SQLite is not given files that come over the network.
-      guard let position = SnapshotFormat.position(inHeader: file) else {
+      guard let position = SnapshotFormat.position(inHeader: piece) else {
         throw ServerError(.invalid, "this is not a snapshot: `serai operator snapshot save` makes one")
       }
+      upload = SnapshotUpload(file: TemporaryFile(path(for: "import")), position: position, next: place)
+    } else if let begun = takeUpload(continuedAt: place) {
+      upload = begun
+    } else {
+      throw ServerError(
+        .conflict, "the snapshot's upload was interrupted by another upload or a new leader: restore it again")
+    }
+
+    try await blocking { [path = upload.file.path] in
       do throws(SystemError) {
-        try Files.replace(copy.path, with: file, permissions: 0o600)
+        try FileDescriptor.open(path, [.writeOnly, .create, .append], permissions: 0o600).writeAll(piece)
       } catch {
         throw ServerError(
           .unavailable,
-          "the leader failed to store the snapshot in \(Files.parent(of: copy.path)) (\(error)): free space there, or "
+          "the leader failed to store the snapshot in \(Files.parent(of: path)) (\(error)): free space there, or "
             + "choose another leader with `serai operator raft transfer-leadership`")
       }
+    }
+    upload.next.offset += piece.count
+    return upload
+  }
 
+  /// Keeps an upload for its next piece, in the place of any other, so that abandoned ones cannot fill the disk.
+  func keep(_ upload: SnapshotUpload) {
+    _ = unfinishedUpload.withLock { exchange(&$0, with: upload) }
+    Task { [weak self, next = upload.next] in
+      _ = await sleep(for: Self.uploadPatience)
+      _ = self?.takeUpload(continuedAt: next)
+    }
+  }
+
+  private func takeUpload(continuedAt place: SnapshotPiecePlace) -> SnapshotUpload? {
+    unfinishedUpload.withLock { $0?.next == place ? $0.take() : nil }
+  }
+
+  /// Reads a snapshot's file.
+  /// - Throws: `ServerError` for a file that is not whole, naming what to do.
+  func contents(of upload: SnapshotUpload, passphrase: [UInt8]?) async throws -> SnapshotFile.Contents {
+    try await blocking {
+      let description = SnapshotDescription(position: upload.position, path: upload.file.path)
+      defer { withExtendedLifetime(upload) {} }
       do {
-        return try SnapshotFile.read(SnapshotDescription(position: position, path: copy.path), passphrase: passphrase)
+        return try SnapshotFile.read(description, passphrase: passphrase)
       } catch let error as ServerError {
         throw error
       } catch let error as StorageError where error.reason == .corrupt {
@@ -88,6 +123,25 @@ extension State {
     _ = try advanced.apply(.noOperation, index: reader.index + 1 + age, time: reader.time).get()
     return advanced
   }
+}
+
+/// Where some bytes belong in a snapshot that is sent in pieces, so that no agent holds the whole file in memory.
+public struct SnapshotPiecePlace: Sendable, Equatable {
+  let upload: Identifier
+  var offset: Int
+
+  /// - Parameter upload: chosen by the sender, and the same for all pieces.
+  public init(upload: Identifier, offset: Int) {
+    self.upload = upload
+    self.offset = offset
+  }
+}
+
+/// What has arrived of a snapshot.
+struct SnapshotUpload: Sendable {
+  let file: TemporaryFile
+  let position: LogPosition
+  var next: SnapshotPiecePlace
 }
 
 /// A file that goes with the last who knows of it: a snapshot that was asked for is not always sent, as after HEAD.

@@ -57,21 +57,27 @@ public struct SnapshotEndpoints: Subsystem {
     return SavedSnapshot(size: exported.size, index: order.reader.index, file: exported.file, disk: disk)
   }
 
+  /// Stores a piece of a snapshot other than its last, which goes to `restoreSnapshot`.
+  public func keepSnapshotPiece(_ piece: [UInt8], at place: SnapshotPiecePlace) async throws {
+    disk.keep(try await disk.receive(piece, at: place))
+  }
+
   /// Puts the state of a snapshot in the place of the present one, on all servers. Everything that happened since the
   /// snapshot was taken is gone, the restoration's own entries apart.
   /// - Parameters:
-  ///   - file: the whole of what `saveSnapshot` sent.
+  ///   - file: the whole of what `saveSnapshot` sent, or with `place` its last piece.
   ///   - passphrase: opens a sealed snapshot.
   ///   - force: restores it even if no server can decrypt some of it.
   /// - Returns: the index of the state that is in force, and how many of its variables no server that answers can decrypt.
-  public func restoreSnapshot(_ file: [UInt8], passphrase: [UInt8]? = nil, force: Bool = false) async throws -> (
-    index: UInt64, unreadableVariables: Int
-  ) {
-    let (pieces, unreadable) = try await prepare(file, passphrase: passphrase, force: force)
+  public func restoreSnapshot(
+    _ file: [UInt8], at place: SnapshotPiecePlace? = nil, passphrase: [UInt8]? = nil, force: Bool = false
+  ) async throws -> (index: UInt64, unreadableVariables: Int) {
+    let place: SnapshotPiecePlace = place ?? SnapshotPiecePlace(upload: .none, offset: 0)
+    let (pieces, unreadable) = try await prepare(disk.receive(file, at: place), passphrase: passphrase, force: force)
     let id = Identifier.random()
     do {
       let index = try await restore(pieces, id)
-      logger.warn("restored the state from a snapshot", ["index": "\(index)", "bytes": "\(file.count)"])
+      logger.warn("restored the state from a snapshot", ["index": "\(index)", "bytes": "\(place.offset + file.count)"])
       if unreadable > 0 {
         logger.warn("no reachable server has the encryption key of some variables", ["variables": "\(unreadable)"])
       }
@@ -88,7 +94,7 @@ public struct SnapshotEndpoints: Subsystem {
   private var allVariableKeys: [Blob] { configuration.namedVariableKeys + (keyring.variableKeys?.ring.keys ?? []) }
 
   /// Adopts a snapshot's keys and checks that all of it can be decrypted. The decoded state is freed when this returns.
-  private func prepare(_ file: [UInt8], passphrase: [UInt8]?, force: Bool) async throws -> (
+  private func prepare(_ file: SnapshotUpload, passphrase: [UInt8]?, force: Bool) async throws -> (
     pieces: [[UInt8]], unreadableVariables: Int
   ) {
     let contents = try await disk.contents(of: file, passphrase: passphrase)

@@ -16,9 +16,7 @@ struct ModelOnlyTools: OfflineTools {
   }
 
   func inspectSnapshot(_ path: String, passphrase: [UInt8]?) throws -> SnapshotInspection { throw refusal }
-  func restorableSnapshot(_ path: String, limit: Int, passphrase: [UInt8]?) throws -> (
-    bytes: [UInt8], needsPassphrase: Bool
-  ) { throw refusal }
+  func snapshotBytes(_ path: String, from offset: UInt64, count: Int) throws -> [UInt8] { throw refusal }
   func snapshotState(_ path: String, passphrase: [UInt8]?, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue
   { throw refusal }
   func redactSnapshot(_ path: String, passphrase: [UInt8]?) throws { throw refusal }

@@ -72,7 +72,7 @@ import Testing
     let other = try await TestServer()
     let database = try Files.read(path, limit: 1 << 20)
     await #expect(throws: ServerError.self) { try await other.server.snapshots.restoreSnapshot(database) }
-    _ = try await other.server.snapshots.restoreSnapshot(SnapshotTool.restorable(path, limit: 1 << 20).bytes)
+    _ = try await other.server.snapshots.restoreSnapshot(SnapshotTool.bytes(of: path, from: 0, count: 1 << 20))
     #expect(other.reader.nodes.count > 0)
     try await other.remove()
     try Files.removeTree(first.path)

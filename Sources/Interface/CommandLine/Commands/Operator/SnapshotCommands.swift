@@ -7,6 +7,37 @@ internal import Model
 internal import Synchronization
 
 private let snapshotPath = "/v1/operator/snapshot"
+private let largestSnapshot: UInt64 = 2 << 30
+private let uploadPieceBytes: Int = 4 << 20
+
+/// Restores a file. It is sent in pieces, so that neither this command nor an agent holds all of it.
+/// - Returns: the headers of the last answer.
+private func upload(_ path: String, size: Int, headers: [(String, String)], _ invocation: Invocation) throws
+  -> HTTPHeaders
+{
+  var random = SystemRandomNumberGenerator()
+  let id = Identifier(using: &random)
+
+  func send(_ range: Range<Int>) throws -> HTTPHeaders {
+    var query: [String: String] = invocation.has("force") ? ["force": "true"] : [:]
+    if range.count < size { query.merge(["upload": "\(id)", "offset": "\(range.lowerBound)"]) { $1 } }
+    if range.upperBound < size { query["more"] = "true" }
+
+    let bytes = try invocation.offline.snapshotBytes(path, from: UInt64(range.lowerBound), count: range.count)
+    return try invocation.client.send(snapshotPath, query, bytes: bytes, headers: headers)
+  }
+
+  var answer = HTTPHeaders()
+  for offset in stride(from: 0, to: size, by: uploadPieceBytes) {
+    do {
+      answer = try send(offset..<min(offset + uploadPieceBytes, size))
+    } catch let error as APIError where error.status == .badRequest && offset == 0 && size > uploadPieceBytes {
+      // A server that knows no pieces takes the first for a damaged file.
+      return try send(0..<size)
+    }
+  }
+  return answer
+}
 
 /// Saves to a file that did not exist before and is whole when it has its name. It is on disk when this returns.
 private func save(
@@ -116,16 +147,19 @@ let operatorSnapshotRestore = Command(
 ) { invocation in
   let path = try invocation.onlyArgument()
   let passphrase: SnapshotPassphrase? = try SnapshotPassphrase(invocation)
-  let (bytes, needsPassphrase) = try invocation.offline.restorableSnapshot(
-    path, limit: 2 << 30, passphrase: passphrase?.bytes)
+  let inspection: SnapshotInspection = try invocation.offline.inspectSnapshot(path, passphrase: passphrase?.bytes)
+  guard inspection.size <= largestSnapshot else {
+    throw CommandFailure("\(path) has \(inspection.size) bytes, but at most \(largestSnapshot) can be restored")
+  }
+
+  let needsPassphrase: Bool = inspection.keyRing.needsPassphrase
   // One from the environment may be meant for other snapshots.
   if !needsPassphrase, invocation.parsed.value(SnapshotPassphrase.flag.name) != nil {
     throw CommandFailure("\(path) is not sealed: restore it without -passphrase-file")
   }
 
-  let headers = try invocation.client.send(
-    snapshotPath, invocation.has("force") ? ["force": "true"] : [:], bytes: bytes,
-    headers: needsPassphrase ? passphrase?.headers ?? [] : [])
+  let headers = try upload(
+    path, size: Int(inspection.size), headers: needsPassphrase ? passphrase?.headers ?? [] : [], invocation)
   invocation.terminal.print("Snapshot Restored")
   if let count = headers["X-Serai-Unreadable-Variables"] {
     invocation.terminal.printError(
