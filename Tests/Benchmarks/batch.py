@@ -128,12 +128,15 @@ def measure_mix(system: Orchestrator | Slurm, log: Path) -> dict[str, float]:
     }
 
 
-def measure(system: Orchestrator | Slurm, logs: Path) -> dict[str, float]:
+def measure(system: Orchestrator | Slurm, logs: Path, only_command: bool) -> dict[str, float]:
     """All figures of one system."""
     figures: dict[str, float] = {}
     if system.command:
         times = [timed(lambda: subprocess.run(system.command, check=True, stdin=subprocess.DEVNULL)) for _ in range(15)]
         figures["running `true` from the command line, ms p50"] = 1000 * statistics.median(times)
+    if only_command:
+        return figures
+
     steps, log, last = [Work(f"step{number}") for number in range(STEPS)], logs.with_suffix(".chain"), ""
     began = time.time()
     for step in steps:
@@ -149,17 +152,18 @@ def main() -> None:
     """Prints one column for each system."""
     parser = argument_parser(__doc__)
     parser.add_argument("--slurm", action="store_true", help="also run the Slurm in PATH")
+    parser.add_argument("--only-command", action="store_true", help="time only a single command")
     options = parser.parse_args()
     enter_namespaces()
     columns: dict[str, dict[str, float]] = {}
     with tempfile.TemporaryDirectory() as folder:
         if options.slurm:
             with running_slurm(Path(folder)) as slurm:
-                columns["Slurm"] = measure(slurm, Path(folder, "slurm"))
+                columns["Slurm"] = measure(slurm, Path(folder, "slurm"), options.only_command)
         for name, program in (("Nomad", options.nomad), ("Serai", options.programs / "serai")):
             if program:
                 with running_agent(program, NODE) as agent:
-                    columns = {name: measure(Orchestrator(agent), Path(folder, name))} | columns
+                    columns = {name: measure(Orchestrator(agent), Path(folder, name), options.only_command)} | columns
     print("| what | " + " | ".join(columns) + " |\n" + "|---" * (len(columns) + 1) + "|")
     for what in columns["Serai"]:
         print(f"| {what} | " + " | ".join(figure(each[what]) if what in each else "" for each in columns.values()) + " |")

@@ -78,13 +78,25 @@ def start(agent: Agent) -> Figures:
     return {"`PUT /v1/jobs` until the exec task runs, ms p50": statistics.median(times) * 1000}
 
 
-def density(agent: Agent) -> Figures:
-    """Starts many tasks at once, then measures what the agent and its helpers hold for them."""
-    before = agent.pss_megabytes()
+def start_many(agent: Agent) -> float:
+    """The seconds until TASKS tasks run that are started at once."""
     began = time.perf_counter()
     agent.register(busybox_job("density", ["sleep", "3600"], "service", TASKS))
     agent.wait_for_allocations("density", "Running", TASKS)
-    took = time.perf_counter() - began
+    return time.perf_counter() - began
+
+
+def burst(agent: Agent) -> Figures:
+    """The first figure of `density`, without its waits."""
+    took = start_many(agent)
+    agent.stop_jobs()
+    return {f"{TASKS} exec tasks until all run, s": took}
+
+
+def density(agent: Agent) -> Figures:
+    """Starts many tasks at once, then measures what the agent and its helpers hold for them."""
+    before = agent.pss_megabytes()
+    took = start_many(agent)
     settle(agent)
     kilobytes = (agent.pss_megabytes() - before) * 1024 / TASKS
     agent.require("it is deployed", lambda: agent.call("GET", "/v1/job/density/deployment")["Status"] == "successful", interval=1)
@@ -186,14 +198,14 @@ def jobs(agent: Agent) -> Figures:
 
 
 # Each list runs on a new agent, so that the records and garbage of the tasks do not weigh on the API's figures.
-RUNS: list[list[Callable[[Agent], Figures]]] = [[idle, command, start, density, batch], [jobs]]
+RUNS: list[list[Callable[[Agent], Figures]]] = [[idle, command, start, density, batch], [jobs], [burst]]
 
 
 def measure(program: Path, wanted: list[str]) -> Figures:
-    """The figures of the parts in `wanted`, or of all parts."""
+    """The figures of the parts in `wanted`, or of all parts but `burst`."""
     figures: Figures = {}
     for run in RUNS:
-        if parts := [part for part in run if not wanted or part.__name__ in wanted]:
+        if parts := [part for part in run if (part.__name__ in wanted if wanted else part is not burst)]:
             with running_agent(program) as agent:
                 for part in parts:
                     print(f"{program.name}: {part.__name__}", file=sys.stderr)

@@ -73,6 +73,7 @@ def main() -> None:
     parser.add_argument("--nodes", type=int, default=10_000, help="played nodes")
     parser.add_argument("--tasks", type=int, default=200, help="batch tasks")
     parser.add_argument("--rounds", type=int, default=2, help="runs of each build")
+    parser.add_argument("--only-cluster", action="store_true", help="leave out the single agent; needs --player")
     options = parser.parse_args()
     if options.nomad:
         parser.error("--nomad is for calls.py: this compares two builds of Serai")
@@ -83,7 +84,7 @@ def main() -> None:
     new: Figures = {}
     earlier: Figures = {}
     builds = [(options.programs, new), (options.earlier, earlier)]
-    for measure in [measure_agent, measure_cluster] if options.player else [measure_agent]:
+    for measure in ([] if options.only_cluster else [measure_agent]) + ([measure_cluster] if options.player else []):
         for _ in range(options.rounds):
             for folder, least in builds:
                 print(f"{folder}: {measure.__name__}", file=sys.stderr)

@@ -31,8 +31,8 @@ struct Commits {
       try await compare(with: String(cString: other))
       return []
     }
-    guard Files.exists("/usr/bin/etcd") else {
-      throw Failure("etcd is needed to compare with: apt-get install etcd-server")
+    guard Files.exists(EtcdServers.program) else {
+      throw Failure("etcd is needed to compare with: apt-get install etcd-server, or set SERAI_ETCD")
     }
     var rows: [Row] = []
     print("writes a second, 50th and 99th percentile of latency; clients' share of a core")
@@ -166,6 +166,8 @@ struct CommitServers {
 
 /// Servers of one etcd cluster.
 struct EtcdServers {
+  static let program: String = getenv("SERAI_ETCD").map { String(cString: $0) } ?? "/usr/bin/etcd"
+
   private let children: [Child]
   private let base: Int
   private let http = HTTPClient()
@@ -182,7 +184,7 @@ struct EtcdServers {
       let log = try FileDescriptor.open("\(folder)/n\(number).log", [.writeOnly, .create], permissions: 0o644)
       children.append(
         try Child(
-          "/usr/bin/etcd",
+          Self.program,
           [
             "--name", "n\(number)", "--data-dir", "\(folder)/n\(number)", "--listen-client-urls", client,
             "--advertise-client-urls", client, "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
