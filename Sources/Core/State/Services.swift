@@ -15,6 +15,9 @@ public struct ServiceOffers: Sendable {
   var tags: OrderedTable<Name, Int> = OrderedTable()
   /// Log index of the last change of any instance, removals included.
   public internal(set) var modifyIndex: UInt64 = 0
+
+  /// How many allocations offer the service.
+  public var allocationCount: Int { allocations.count }
 }
 
 extension StoredAllocation {

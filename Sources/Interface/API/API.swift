@@ -432,7 +432,7 @@ public struct API: Sendable {
   }
 
   private func hop(toAllocation id: Identifier, _ request: APIRequest) async throws -> RPCConnection? {
-    if let client = context.client, await client.allocation(id) != nil { return nil }
+    if let client = context.client, await client.hasAllocation(id) { return nil }
     guard let server = context.server else {
       // Servers hand a client only what is its own: what it has removed meanwhile, nobody else has.
       if hops(of: request.http) > 0 { return nil }

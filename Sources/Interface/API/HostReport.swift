@@ -45,9 +45,10 @@ enum HostReport {
   /// What this program runs on and as, for `agent/self`; names as Nomad's tools ask for them.
   static func runtime() -> [String: String] {
     let threads = (try? FileDescriptor.open("/proc/self/task", [.directory]).entries().count) ?? 0
+    let processors: Int = sysconf(Int32(_SC_NPROCESSORS_ONLN))
     return [
       "arch": architecture, "kernel.name": "linux",
-      "cpu_count": "\(sysconf(Int32(_SC_NPROCESSORS_ONLN)))", "max_procs": "\(sysconf(Int32(_SC_NPROCESSORS_ONLN)))",
+      "cpu_count": "\(processors)", "max_procs": "\(processors)",
       // Threads stand where a Go program shows goroutines.
       "goroutines": "\(threads)", "version": "serai \(SeraiVersion.text)",
     ]

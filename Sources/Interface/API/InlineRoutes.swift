@@ -96,6 +96,12 @@ enum InlineRecords {
     return allocations.reduce(0) { sum, entry in sum + records(inJobOf: entry.key, state) }
   }
 
+  /// The instances of the service that the path names.
+  static func ofService(_ request: APIRequest, _ state: StateReader) -> Int {
+    guard request.namespace != "*" else { return tooMany }
+    return state.services[ServiceKey(request.namespace, request.parameter("name"))]?.allocationCount ?? 0
+  }
+
   private static func records(inJobOf id: Identifier, _ state: StateReader) -> Int {
     guard let allocation = state.allocation(id)?.value else { return 0 }
 
@@ -107,5 +113,12 @@ enum InlineRecords {
 
   private static func records(in version: StoredJob.Version) -> Int {
     max(1, version.spec.value.taskGroups.count) + version.specBytes / bytesPerRecord
+  }
+}
+
+extension APIRequest {
+  /// The number of records that an index lists for the id in the path.
+  func members(in index: OrderedTable<Identifier, StateReader.IdentifierSet>) -> Int {
+    Identifier(parameter("id")).flatMap { index[$0]?.count } ?? 0
   }
 }

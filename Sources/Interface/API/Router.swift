@@ -43,6 +43,8 @@ struct Route: Sendable {
   /// Literal segments, and parameters as `:name`; one of them may be `:name*`, which takes one or more segments, for ids with
   /// slashes.
   let pattern: [String]
+  /// The pattern as it was written.
+  let path: String
   private let parts: [Part]
   /// How many segments are literal.
   let literals: Int
@@ -76,6 +78,7 @@ struct Route: Sendable {
   ) {
     self.methods = methods
     pattern = path.split(separator: "/").map(String.init)
+    self.path = path
     literals = pattern.count { !$0.hasPrefix(":") }
     parts = pattern.map { part in
       part.hasPrefix(":")
@@ -85,9 +88,6 @@ struct Route: Sendable {
     self.right = right
     self.handle = handle
   }
-
-  /// The pattern as it was written.
-  var path: String { "/" + pattern.joined(separator: "/") }
 
   /// The same route, under the names that Nomad has for the timer and the rate of its RPC, and for a client's timer.
   func measured(_ timer: String?, _ rate: String, onClient clientTimer: String? = nil) -> Route {

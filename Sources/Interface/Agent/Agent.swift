@@ -145,7 +145,8 @@ final class Agent: Sendable {
     }
     let (server, client, membership) = parts.withLock { ($0.server, $0.client, $0.membership) }
     let information = Information(
-      settings: settings, object: object, server: server, membership: membership, certificates: certificates,
+      settings: settings, configuration: Information.shown(settings, object), server: server,
+      membership: membership, certificates: certificates,
       notifications: parts.withLock { $0.notifications },
       instance: Installation.agentInstance(in: configuration.dataDir) ?? "",
       reloading: { [onReload] in

@@ -13,7 +13,8 @@ internal import Telemetry
 /// What the API tells of this agent.
 struct Information: AgentInformation {
   let settings: Settings
-  let object: JSONObject
+  /// See `shown`.
+  let configuration: JSONValue
   let server: Server?
   let membership: Membership?
   let certificates: CertificateWatch
@@ -40,7 +41,7 @@ struct Information: AgentInformation {
   func testNotifications(_ name: String?) async -> [String: String] { await notifications?.test(name) ?? [:] }
 
   /// The configuration with defaults, and what files said beyond what this version acts on; secrets left out.
-  var configuration: JSONValue {
+  static func shown(_ settings: Settings, _ object: JSONObject) -> JSONValue {
     var shown = settings.configuration
     shown.client.introductionToken = shown.client.introductionToken.isEmpty ? "" : "<redacted>"
     shown.server.encryptKey = shown.server.encryptKey.isEmpty ? "" : "<redacted>"

@@ -13,12 +13,12 @@ let aclPolicyRoutes: [Route] = [
     return try request.page(of: state.aclPolicies, within: request.nameRange, index: index) {
       rights.isManagement || rights.policyNames.contains($0.name) ? ACLPolicyListStub($0) : nil
     }
-  }.measured("acl.list_policies", "acl.list").filtered(),
+  }.inline { _, state in state.aclPolicies.count }.measured("acl.list_policies", "acl.list").filtered(),
   Route([.get], "/v1/acl/policy/self", .server, .anyToken) { request, context in
     let (state, index) = try await request.read(context, tables: .aclPolicies, .aclRoles)
     let stubs = request.caller.rights.policyNames.compactMap(state.aclPolicy).map { ACLPolicyListStub($0.value) }
     return try request.page(stubs, index: index) { $0.name }
-  },
+  }.inline { _, state in state.aclPolicies.count },
   Route([.get], "/v1/acl/policy/:name", .server, .ownPolicy) { request, context in
     let name: String = request.parameter("name")
     let (state, index) = try await request.read(context, watching: [.table(.aclPolicies)]) {
@@ -41,7 +41,7 @@ let aclPolicyRoutes: [Route] = [
     .about(ACLPolicy.self, name: \.name),
   Route([.delete], "/v1/acl/policy/:name", .server, .management) { request, context in
     request.empty(index: try await context.theServer().acl.deletePolicy(request.parameter("name")))
-  }.measured("acl.delete_policies", "acl.write").replicated(),
+  }.inline().measured("acl.delete_policies", "acl.write").replicated(),
 ]
 
 extension Right {

@@ -12,18 +12,23 @@ let aclRoleRoutes: [Route] = [
     return try request.page(of: state.aclRoles, within: try request.identifierRange, index: index) {
       request.maySee(role: $0.id) ? $0 : nil
     }
-  }.measured("acl.list_roles", "acl.list").filtered(),
-  Route([.get], "/v1/acl/role/name/:name", .server, .ownRole, readRole).measured("acl.get_role_name", "acl.read"),
-  Route([.get], "/v1/acl/role/:id", .server, .ownRole, readRole).measured("acl.get_role_id", "acl.read"),
-  Route([.put, .post], "/v1/acl/role", .server, .management, writeRole).measured("acl.upsert_roles", "acl.write")
-    .replicated()
-    .about(ACLRole.self, name: \.name),
-  Route([.put, .post], "/v1/acl/role/:id", .server, .management, writeRole).measured("acl.upsert_roles", "acl.write")
-    .replicated()
-    .about(ACLRole.self, name: \.name),
+  }.inline { _, state in state.aclRoles.count }.measured("acl.list_roles", "acl.list").filtered(),
+  Route([.get], "/v1/acl/role/name/:name", .server, .ownRole, readRole).inline().measured(
+    "acl.get_role_name", "acl.read"),
+  Route([.get], "/v1/acl/role/:id", .server, .ownRole, readRole).inline().measured("acl.get_role_id", "acl.read"),
+  Route([.put, .post], "/v1/acl/role", .server, .management, writeRole).inline().measured(
+    "acl.upsert_roles", "acl.write"
+  )
+  .replicated()
+  .about(ACLRole.self, name: \.name),
+  Route([.put, .post], "/v1/acl/role/:id", .server, .management, writeRole).inline().measured(
+    "acl.upsert_roles", "acl.write"
+  )
+  .replicated()
+  .about(ACLRole.self, name: \.name),
   Route([.delete], "/v1/acl/role/:id", .server, .management) { request, context in
     request.empty(index: try await context.theServer().acl.deleteRole(try request.identifier("id", "ACL role")))
-  }.measured("acl.delete_roles", "acl.write").replicated(),
+  }.inline().measured("acl.delete_roles", "acl.write").replicated(),
 ]
 
 private func readRole(_ request: APIRequest, _ context: APIContext) async throws -> HTTPResponse {

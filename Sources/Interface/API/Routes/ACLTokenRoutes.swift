@@ -21,7 +21,7 @@ let aclTokenRoutes: [Route] = [
     return try request.chronologicalPage(
       of: state.aclTokens, order: state.aclTokensByCreation, index: index, where: { !isGlobalOnly || $0.global },
       record: stub, show: stub)
-  }.measured("acl.list_tokens", "acl.list").filtered(),
+  }.inline { _, state in state.aclTokens.count }.measured("acl.list_tokens", "acl.list").filtered(),
   Route([.put, .post], "/v1/acl/token", .server, .management) { request, context in
     let (given, server) = (try request.requiredBody(ACLToken.self), try context.theServer())
     if given.global, context.configuredAccess != .tokens, !server.otherRegions.isEmpty {
@@ -29,7 +29,7 @@ let aclTokenRoutes: [Route] = [
     }
     return try request.answer(
       given.accessorID.isNone ? try await server.acl.createToken(given) : try await server.acl.putToken(given))
-  }.measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken)
+  }.inline().measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken)
     .about(ACLToken.self, name: \.name),
   Route([.put, .post], "/v1/acl/token/onetime", .server, .anyToken) { request, context in
     guard let token = request.caller.token else {
@@ -50,21 +50,21 @@ let aclTokenRoutes: [Route] = [
     }
     guard let token = state.aclTokens[id]?.value else { return request.missing("ACL token not found", index: index) }
     return try request.json(state.withCurrentRoles(token), headers: request.indexHeaders(index))
-  }.measured("acl.get_token", "acl.read"),
+  }.inline().measured("acl.get_token", "acl.read"),
   Route([.put, .post], "/v1/acl/token/:id", .server, .management) { request, context in
     let given = try request.requiredBody(ACLToken.self)
     guard Identifier(request.parameter("id")) == given.accessorID else {
       throw APIError.badRequest("ACL token accessor does not match request path")
     }
     return try request.answer(try await context.theServer().acl.putToken(given))
-  }.measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken)
+  }.inline().measured("acl.upsert_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken)
     .about(ACLToken.self, name: \.name),
   Route([.delete], "/v1/acl/token/:id", .server, .management) { request, context in
     guard let id = Identifier(request.parameter("id")) else {
       throw APIError.badRequest("Cannot delete nonexistent tokens: an accessor is a UUID")
     }
     return request.empty(index: try await context.theServer().acl.deleteToken(id))
-  }.measured("acl.delete_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken),
+  }.inline().measured("acl.delete_tokens", "acl.write").replicated(when: APIRequest.isAboutGlobalToken),
 ]
 
 /// Answers while ACLs are off, too: clients ask for their own token to find out whether they need one.

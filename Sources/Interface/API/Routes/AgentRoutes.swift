@@ -22,11 +22,11 @@ let agentRoutes: [Route] = [
     answer.serverDC = context.agent.datacenter
     answer.members = context.agent.members
     return try request.json(answer)
-  }.inEveryRegion(),
+  }.inline().inEveryRegion(),
   Route([.get], "/v1/agent/servers", .agent, .cluster(.agentRead)) { request, context in
     // Those that a client would go to; a server alone names its peers.
     try request.json(await context.client?.knownServers ?? context.agent.peers)
-  },
+  }.inline(),
   Route([.put, .post], "/v1/agent/servers", .agent, .cluster(.agentWrite)) { request, context in
     guard let client = context.client else {
       throw APIError.badRequest("this agent runs no client: ask one that does")
@@ -59,7 +59,7 @@ let agentRoutes: [Route] = [
     // Tells Serai from Nomad without a token.
     response.headers["X-Serai-Version"] = context.agent.version
     return response
-  },
+  }.inline(),
   Route([.get], "/v1/agent/schedulers", .agent, .cluster(.agentRead)) { request, context in
     // One scheduler works through all evaluations, on the thread that owns the state.
     var scheduler = JSONObject()
@@ -72,10 +72,10 @@ let agentRoutes: [Route] = [
     answer["server_id"] = .string(context.agent.name)
     answer["schedulers"] = .array(context.server == nil ? [] : [.object(scheduler)])
     return try request.json(answer)
-  },
+  }.inline(),
   Route([.get], "/v1/agent/schedulers/config", .agent, .cluster(.agentRead)) { request, context in
     try request.json(schedulerWorkers(context))
-  },
+  }.inline(),
   Route([.put, .post], "/v1/agent/schedulers/config", .agent, .cluster(.agentWrite)) { request, context in
     guard context.server != nil else { throw APIError.badRequest("this agent runs no server: ask one that does") }
     try context.schedulerWorkers.set(try request.requiredBody(SchedulerWorkerSettings.self))
@@ -108,7 +108,7 @@ let agentRoutes: [Route] = [
   Route([.get], "/v1/regions", .anyServer, .public) { request, context in
     // Also those that are cut off.
     try request.json((try context.theServer().otherRegions + [context.agent.region]).sorted())
-  }.inEveryRegion(),
+  }.inline().inEveryRegion(),
 ]
 
 private func schedulers(_ context: APIContext) -> JSONValue {
@@ -126,6 +126,7 @@ private func schedulerWorkers(_ context: APIContext) -> JSONObject {
 
 /// Figures of each part, as `agent/self` shows them.
 private func statistics(_ context: APIContext) async -> [String: [String: String]] {
+  let members: [AgentMember] = context.agent.members
   var stats: [String: [String: String]] = [
     "serai": [
       "version": context.agent.version, "server": "\(context.server != nil)", "client": "\(context.client != nil)",
@@ -135,8 +136,8 @@ private func statistics(_ context: APIContext) async -> [String: [String: String
       "server": "\(context.server != nil)", "leader": "\(context.server?.raftStatus.isLeading ?? false)",
       "leader_addr": context.agent.leader,
       "bootstrap":
-        "\(context.agent.members.contains { $0.tags["bootstrap"] == "1" && $0.tags["region"] == context.agent.region })",
-      "known_regions": "\(Set(context.agent.members.compactMap { $0.tags["region"] }).count)",
+        "\(members.contains { $0.tags["bootstrap"] == "1" && $0.tags["region"] == context.agent.region })",
+      "known_regions": "\(Set(members.compactMap { $0.tags["region"] }).count)",
     ],
     "runtime": HostReport.runtime(),
   ]

@@ -40,7 +40,7 @@ let allocationRoutes: [Route] = [
     }
     guard let allocation = state.allocation(id)?.value else { throw APIError.notFound("alloc not found") }
     return try request.json(state.registrations(of: allocation), headers: request.indexHeaders(index))
-  }.measured("alloc.get_service_registrations", "alloc.list"),
+  }.inline(counting: InlineRecords.ofAllocation).measured("alloc.get_service_registrations", "alloc.list"),
 ]
 
 let evaluationRoutes: [Route] = [
@@ -82,7 +82,7 @@ let evaluationRoutes: [Route] = [
     let included = state.evaluations.map { $0.1 }.filter { request.includes($0.value.namespace) }
     answer["Count"] = .int(Int64(try request.selected(included) { $0.value }.count))
     return try request.json(answer, headers: request.indexHeaders(state.index(of: .evaluations)))
-  }.measured("eval.count", "eval.list").filtered(),
+  }.inline { _, state in state.evaluations.count }.measured("eval.count", "eval.list").filtered(),
   Route([.get], "/v1/evaluation/:id", .server, .evaluation(.readJob)) { request, context in
     let id = try request.identifier("id", "eval")
     let (state, index) = try await request.read(context, watching: [.evaluation(id)]) {
@@ -101,7 +101,8 @@ let evaluationRoutes: [Route] = [
     }
     let allocations = request.readable(state.allocations(placedOrUpdatedBy: id))
     return try request.list(allocations, index: index) { AllocationListStub(of: $0.value) }
-  }.measured("eval.allocations", "eval.list"),
+  }.inline { request, state in request.members(in: state.allocationsByEvaluation) }.measured(
+    "eval.allocations", "eval.list"),
 ]
 
 extension StateReader {
@@ -157,7 +158,8 @@ let deploymentRoutes: [Route] = [
     }
     let allocations = request.readable(state.allocations(ofDeployment: id))
     return try request.list(allocations, index: index) { AllocationListStub(of: $0.value) }
-  }.measured("deployment.allocations", "deployment.list"),
+  }.inline { request, state in request.members(in: state.allocationsByDeployment) }.measured(
+    "deployment.allocations", "deployment.list"),
   Route([.get], "/v1/deployment/failures/:id", .server, .deployment(.readJob)) { request, context in
     let id = try request.identifier("id", "deployment")
     let keys: [WatchKey] = [.deployment(id), .deploymentAllocations(id), .table(.runs)]

@@ -11,7 +11,7 @@ let authMethodRoutes: [Route] = [
   Route([.get], "/v1/acl/auth-methods", .server, .public) { request, context in
     let (state, index) = try await request.read(context, table: .authMethods)
     return try request.page(of: state.authMethods, index: index) { AuthMethodListStub($0) }
-  }.measured("acl.list_auth_methods", "acl.list"),
+  }.inline { _, state in state.authMethods.count }.measured("acl.list_auth_methods", "acl.list"),
   Route([.put, .post], "/v1/acl/auth-method", .server, .management, upsertAuthMethod).measured(
     "acl.upsert_auth_methods", "acl.write"
   ).replicated()
@@ -26,7 +26,7 @@ let authMethodRoutes: [Route] = [
       return request.missing("ACL auth-method not found", index: index)
     }
     return try request.json(method.redacted, headers: request.indexHeaders(index))
-  },
+  }.inline(),
   Route([.delete], "/v1/acl/auth-method/:name", .server, .management) { request, context in
     HTTPResponse(
       headers: request.indexHeaders(try await context.theServer().acl.deleteAuthMethod(request.parameter("name"))))
@@ -35,7 +35,7 @@ let authMethodRoutes: [Route] = [
   Route([.get], "/v1/acl/binding-rules", .server, .management) { request, context in
     let (state, index) = try await request.read(context, table: .bindingRules)
     return try request.page(of: state.bindingRules, index: index) { BindingRuleListStub($0) }
-  }.measured("acl.list_binding_rules", "acl.list"),
+  }.inline { _, state in state.bindingRules.count }.measured("acl.list_binding_rules", "acl.list"),
   Route([.put, .post], "/v1/acl/binding-rule", .server, .management, upsertBindingRule).measured(
     "acl.upsert_binding_rules", "acl.write"
   ).replicated()
@@ -50,11 +50,11 @@ let authMethodRoutes: [Route] = [
       return request.missing("ACL binding rule not found", index: index)
     }
     return try request.json(rule.value, headers: request.indexHeaders(index))
-  },
+  }.inline(),
   Route([.delete], "/v1/acl/binding-rule/:id", .server, .management) { request, context in
     let id: Identifier = try request.identifier("id", "ACL binding rule")
     return HTTPResponse(headers: request.indexHeaders(try await context.theServer().acl.deleteBindingRule(id)))
-  }.measured("acl.delete_binding_rules", "acl.write").replicated(),
+  }.inline().measured("acl.delete_binding_rules", "acl.write").replicated(),
 ].map { $0.onlyWithACLs() }
 
 @Sendable private func upsertAuthMethod(_ request: APIRequest, _ context: APIContext) async throws -> HTTPResponse {

@@ -71,9 +71,10 @@ let clientRoutes: [Route] = [
     let usage = try await context.theClient().usage(
       ofAllocation: try request.identifier("id", "alloc"), task: request.query["task"])
     return try request.json(usage)
-  }.measured("client_allocations.stats", "client_allocations.read", onClient: "allocations.stats"),
-  Route([.get], "/v1/client/allocation/:id/checks", .allocation("id"), .allocation(.readJob), allocationChecks),
-  Route([.get], "/v1/allocation/:id/checks", .allocation("id"), .allocation(.readJob), allocationChecks),
+  }.inline().measured("client_allocations.stats", "client_allocations.read", onClient: "allocations.stats"),
+  Route([.get], "/v1/client/allocation/:id/checks", .allocation("id"), .allocation(.readJob), allocationChecks)
+    .inline(),
+  Route([.get], "/v1/allocation/:id/checks", .allocation("id"), .allocation(.readJob), allocationChecks).inline(),
   Route([.put, .post], "/v1/client/allocation/:id/restart", .allocation("id"), .allocation(.allocLifecycle)) {
     request, context in
     let body = try request.body(RestartRequest.self)
@@ -97,7 +98,7 @@ let clientRoutes: [Route] = [
     let state = try await context.theClient().scheduleState(
       ofAllocation: try request.identifier("id", "alloc"), task: request.query["task"])
     return try request.json(["ScheduleState": .string(state.rawValue)] as JSONObject)
-  },
+  }.inline(),
   Route([.put, .post], "/v1/client/allocation/:id/pause", .allocation("id"), .allocation(.submitJob, .pauseAllocation))
   { request, context in
     let body = try request.body(PauseRequest.self)
@@ -126,7 +127,7 @@ let clientRoutes: [Route] = [
     "client_allocations.garbage_collect_all", "client_allocations.write", onClient: "allocations.garbage_collect_all"),
   Route([.get], "/v1/client/metadata", .node, .cluster(.nodeRead)) { request, context in
     try request.json(await (try context.theClient()).nodeMetadata)
-  },
+  }.inline(),
   Route([.put, .post], "/v1/client/metadata", .node, .cluster(.nodeWrite)) { request, context in
     let body = try request.requiredBody(NodeMetadataRequest.self)
     return try request.json(try await context.theClient().changeMetadata(body.meta))
@@ -135,7 +136,7 @@ let clientRoutes: [Route] = [
   deviceRoute("/v1/client/device/:id/enable", enables: true),
   Route([.get], "/v1/client/stats", .node, .cluster(.nodeRead)) { request, context in
     try request.json(await (try context.theClient()).hostStats())
-  }.measured("client.stats", "client_stats.read", onClient: "client_stats.stats"),
+  }.inline().measured("client.stats", "client_stats.read", onClient: "client_stats.stats"),
 ]
 
 private struct DeviceChangeRequest: Record {

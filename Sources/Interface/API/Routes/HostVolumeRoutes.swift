@@ -61,7 +61,7 @@ let hostVolumeRoutes: [Route] = [
         && request.selects(claim.taskGroupName, by: "task_group")
         && request.selects(claim.volumeName, by: "volume_name") ? claim : nil
     }
-  }.filtered(),
+  }.inline { _, state in state.hostVolumeClaims.count }.filtered(),
   Route([.delete], "/v1/volumes/claim/:id", .server, .namespace(.hostVolumeWrite)) { request, context in
     let index: UInt64 = try await context.theServer().hostVolumes.deleteHostVolumeClaim(
       try request.identifier("id", "claim"), namespace: request.singleNamespace)

@@ -24,13 +24,13 @@ let identityRoutes: [Route] = [
       "subject_types_supported": ["public"],
     ]
     return try request.json(document)
-  },
+  }.inline(),
   Route([.get], "/v1/client/identity", .node, .cluster(.nodeRead)) { request, context in
     guard let claims = try await context.theClient().identityClaims else {
       throw APIError(.serviceUnavailable, "this node has no identity yet: no server has accepted its registration")
     }
     return try request.json(["Claims": .object(claims)] as JSONObject)
-  },
+  }.inline(),
   Route([.put, .post], "/v1/client/identity/renew", .node, .cluster(.nodeWrite)) { request, context in
     guard try await context.theClient().renewIdentity() else {
       throw APIError(.serviceUnavailable, "no server has accepted this node's registration: see the client's log")

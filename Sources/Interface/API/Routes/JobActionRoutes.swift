@@ -12,7 +12,7 @@ let jobActionRoutes: [Route] = [
     }
     guard let job = state.jobs[key]?.job else { throw APIError.notFound("job not found") }
     return try request.json(JobAction.all(of: job), headers: request.indexHeaders(index))
-  }.measured("job.get_actions", "job.read"),
+  }.inline(counting: InlineRecords.ofJob).measured("job.get_actions", "job.read"),
   Route([.get], "/v1/job/:id*/action", .queriedAllocation("allocID"), .exec(parameter: "allocID")) { request, context in
     let id = try request.queriedIdentifier("allocID")
     guard let name = request.query["action"], !name.isEmpty else {

@@ -124,7 +124,7 @@ let jobRoutes: [Route] = [
     guard state.job(request.jobKey) != nil else { throw APIError.notFound("job not found") }
     let registrations = state.allocations(ofJob: request.jobKey).flatMap { state.registrations(of: $0.value) }
     return try request.json(registrations, headers: request.indexHeaders(index))
-  }.measured("job.get_service_registrations", "job.read"),
+  }.inline(counting: InlineRecords.ofJob).measured("job.get_service_registrations", "job.read"),
   Route(put, "/v1/job/:id*/versions/:tag/tag", .server, .namespace(.submitJob, .tagJobVersion)) { request, context in
     let body = try request.body(JobTagRequest.self)
     var tag = JobVersionTag()
@@ -150,7 +150,7 @@ let jobRoutes: [Route] = [
     response.index = index
     response.knownLeader = true
     return try request.answer(response)
-  }.measured("job.tag_version", "job.write"),
+  }.inline().measured("job.tag_version", "job.write"),
   Route([.get], "/v1/job/:id*", .server, .namespace(.readJob)) { request, context in
     let key = request.jobKey
     let (state, index) = try await request.read(context, watching: [.job(key)]) {

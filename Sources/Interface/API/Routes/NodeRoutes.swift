@@ -27,7 +27,7 @@ let nodeRoutes: [Route] = [
     return try request.page(of: state.nodePools, within: request.nameRange, index: index) {
       request.allows(.nodePoolRead, on: $0.name) ? $0 : nil
     }
-  }.measured("node_pool.list", "node_pool.list").filtered(),
+  }.inline { _, state in state.nodePools.count }.measured("node_pool.list", "node_pool.list").filtered(),
   Route([.get], "/v1/node/pool/:name/nodes", .server, .nodesOfPool) { request, context in
     let name = request.parameter("name")
     let (state, index) = try await request.read(context, watching: [.table(.nodes)]) { $0.index(of: .nodes) }
@@ -35,7 +35,7 @@ let nodeRoutes: [Route] = [
     return try request.page(
       of: state.nodes, index: index, select: { name == "all" || $1.value.nodePool == name ? $1.value : nil },
       record: { $0 }, show: try request.nodeStub())
-  }.measured("node_pool.list_nodes", "node_pool.list").filtered(),
+  }.inline { _, state in state.nodes.count }.measured("node_pool.list_nodes", "node_pool.list").filtered(),
   Route([.get], "/v1/node/pool/:name/jobs", .server, .nodePool(.nodePoolRead)) { request, context in
     let name = request.parameter("name")
     let (state, index) = try await request.read(context, watching: [.table(.jobs)]) { $0.index(of: .jobs) }

@@ -12,7 +12,7 @@ let quotaRoutes: [Route] = [
     return try request.page(of: state.quotas, within: request.nameRange, index: index) {
       request.sees(quota: $0.name, state) ? $0 : nil
     }
-  }.filtered(),
+  }.inline { _, state in state.quotas.count }.filtered(),
   Route([.get], "/v1/quota-usages", .server, .visibleItems) { request, context in
     let (state, index) = try await request.readQuotaUsage(context)
     return try request.page(of: state.quotas, within: request.nameRange, index: index) {
@@ -32,7 +32,7 @@ let quotaRoutes: [Route] = [
       return request.missing("Quota not found", index: index)
     }
     return try request.json(quota, headers: request.indexHeaders(index))
-  },
+  }.inline(),
   Route([.delete], "/v1/quota/:name", .server, .cluster(.quotaWrite)) { request, context in
     request.empty(index: try await context.theServer().namespaces.deleteQuota(request.parameter("name")))
   }.replicated(),

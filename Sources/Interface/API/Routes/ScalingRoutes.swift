@@ -13,7 +13,9 @@ let scalingRoutes: [Route] = [
     return try request.answer(response)
   }.measured("job.scale", "job.write").inline()
     .about(ScalingRequest.self) { $0.target["Group"] ?? "" },
-  Route([.get], "/v1/job/:id*/scale", .server, .namespace(.readJobScaling, .readJob), jobScale).measured(
+  Route([.get], "/v1/job/:id*/scale", .server, .namespace(.readJobScaling, .readJob), jobScale).inline(
+    counting: InlineRecords.ofJob
+  ).measured(
     "job.scale_status", "job.read"),
   Route([.get], "/v1/scaling/policies", .server, .listing(.listScalingPolicies, mayBeEmpty: true)) { request, context in
     let (state, index) = try await request.read(context, watching: [.table(.jobs)]) { $0.index(of: .jobs) }
@@ -40,7 +42,7 @@ let scalingRoutes: [Route] = [
       stub.modifyIndex = policy.modifyIndex
       return stub
     }
-  }.measured("scaling.list_policies", "scaling.list"),
+  }.inline { _, state in state.scaledJobs.count }.measured("scaling.list_policies", "scaling.list"),
   Route([.get], "/v1/scaling/status", .leader, .itemsVisible(with: .readScalingPolicy, .operatorRead)) {
     request, context in
     guard let autoscaler = try context.theServer().admission.autoscaler else {
@@ -59,7 +61,7 @@ let scalingRoutes: [Route] = [
       throw APIError.notFound("policy not found")
     }
     return try request.json(policy, headers: request.indexHeaders(index))
-  }.measured("scaling.get_policy", "scaling.read"),
+  }.inline().measured("scaling.get_policy", "scaling.read"),
 ]
 
 extension Right {

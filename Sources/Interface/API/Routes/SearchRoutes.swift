@@ -47,7 +47,7 @@ private func search(
       case "nodes": ids(body.prefix, state.nodes, limit: limit + 1) { _ in true }
       case "deployment": ids(body.prefix, state.deployments, limit: limit + 1) { request.includes($0.value.namespace) }
       case "namespaces": namespaces(request, state).filter { $0.hasPrefix(body.prefix) }
-      case "vars": variables(request, state).map(\.path).filter { $0.hasPrefix(body.prefix) }
+      case "vars": variables(request, state) { $0.hasPrefix(body.prefix) }.map(\.path)
       case "scaling_policy": scalingPolicies(body.prefix, request, state)
       case "quotas": state.quotas.map(\.key.text).filter { $0.hasPrefix(body.prefix) }
       case "plugins": state.csiPlugins.map(\.key.text).filter { $0.hasPrefix(body.prefix) }
@@ -92,9 +92,10 @@ private func ids<Value: Sendable>(
 }
 
 /// What variables there are; what is in them is nothing for a search.
-private func variables(_ request: APIRequest, _ state: StateReader) -> [VariableKey] {
-  state.variables.map { $0.0 }.filter {
-    request.includes($0.namespace) && request.allows(.variableList, on: $0.namespace, path: $0.path)
+private func variables(_ request: APIRequest, _ state: StateReader, where matches: (String) -> Bool) -> [VariableKey] {
+  state.variables.compactMap { key, _ in
+    guard matches(key.path), request.includes(key.namespace) else { return nil }
+    return request.allows(.variableList, on: key.namespace, path: key.path) ? key : nil
   }
 }
 
@@ -163,40 +164,32 @@ private func fuzzyMatches(_ request: APIRequest, _ context: String, _ text: Stri
     match.scope = scope()
     found.append((place, id.count, match))
   }
-  let jobs = state.jobs.lazy.filter { request.includes($0.0.namespace) }
+  // A name is looked at first: it rules out more rows than the caller's rights do, and at less cost.
+  func add(_ id: String, in namespace: String, _ scope: @autoclosure () -> [String]) {
+    if place(of: needle, in: id) != nil, request.includes(namespace) { add(id, [namespace] + scope()) }
+  }
+
   switch context {
-  case "jobs": for (key, job) in jobs { add(job.spec.value.name ?? key.id, [key.namespace, key.id]) }
+  case "jobs": for (key, job) in state.jobs { add(job.spec.value.name ?? key.id, in: key.namespace, [key.id]) }
   case "host_volumes":
-    for (id, volume) in state.hostVolumes where request.includes(volume.value.namespace) {
-      add(volume.value.name, [volume.value.namespace, id.description])
-    }
-  case "groups":
-    for (key, job) in jobs { for group in job.spec.value.taskGroups { add(group.name, [key.namespace, key.id]) } }
+    for (id, volume) in state.hostVolumes { add(volume.value.name, in: volume.value.namespace, [id.description]) }
   case _ where partsOfJobs.contains(context):
-    for (key, job) in jobs {
-      for group in job.spec.value.taskGroups {
-        let scope = [key.namespace, key.id, group.name]
-        if context == "services" { for service in group.services { add(service.name, scope) } }
-        for task in group.tasks {
-          switch context {
-          case "tasks": add(task.name, scope)
-          case "services": for service in task.services { add(service.name, scope + [task.name]) }
-          default: add(task.config[context == "classes" ? "class" : "command"]?.stringValue ?? "", scope + [task.name])
-          }
-        }
+    for (key, job) in state.jobs {
+      forEachName(of: context, in: job.spec.value.taskGroups) { name, group, task in
+        add(name, in: key.namespace, [key.id, group, task].compactMap { $0 })
       }
     }
   case "nodes": for (id, node) in state.nodes { add(node.value.name, [id.description]) }
   case "allocs":
-    // The name is looked at first: it rules out more rows than the caller's rights do, and at less cost.
-    for (id, allocation) in state.allocations where place(of: needle, in: allocation.value.name) != nil {
-      let namespace = allocation.value.jobKey.namespace
-      if request.includes(namespace) { add(allocation.value.name, [namespace, id.description]) }
+    for (id, allocation) in state.allocations {
+      add(allocation.value.name, in: allocation.value.job.value.namespace ?? "default", [id.description])
     }
   case "evals": for id in ids(text, state.evaluations, { request.includes($0.value.namespace) }) { add(id, []) }
   case "deployment": for id in ids(text, state.deployments, { request.includes($0.value.namespace) }) { add(id, []) }
   case "namespaces": for name in namespaces(request, state) { add(name, []) }
-  case "vars": for key in variables(request, state) { add(key.path, [key.namespace, key.path]) }
+  case "vars":
+    let matching = variables(request, state) { place(of: needle, in: $0) != nil }
+    for key in matching { add(key.path, [key.namespace, key.path]) }
   case "scaling_policy": for id in scalingPolicies(text, request, state) { add(id, []) }
   case "plugins": for (id, _) in state.csiPlugins { add(id.text, []) }
   case "volumes": for key in csiVolumes(request, state) { add(key.id, [key.namespace, key.id]) }
@@ -206,6 +199,31 @@ private func fuzzyMatches(_ request: APIRequest, _ context: String, _ text: Stri
     (left.element.place, left.element.length, left.offset)
       < (right.element.place, right.element.length, right.offset)
   }.map(\.element.match)
+}
+
+/// Visits the names of one of `partsOfJobs`, each with the group and task that it is in.
+///
+/// Groups and tasks are read by index, because a copy of one retains dozens of fields.
+private func forEachName(of part: String, in groups: [TaskGroup], _ visit: (String, String?, String?) -> Void) {
+  for group in groups.indices {
+    let groupName: String = groups[group].name
+    if part == "groups" {
+      visit(groupName, nil, nil)
+      continue
+    }
+    if part == "services" { for service in groups[group].services { visit(service.name, groupName, nil) } }
+
+    let tasks: [JobTask] = groups[group].tasks
+    for task in tasks.indices {
+      switch part {
+      case "tasks": visit(tasks[task].name, groupName, nil)
+      case "services": for service in tasks[task].services { visit(service.name, groupName, tasks[task].name) }
+      default:
+        let option: JSONValue? = tasks[task].config[part == "classes" ? "class" : "command"]
+        visit(option?.stringValue ?? "", groupName, tasks[task].name)
+      }
+    }
+  }
 }
 
 /// Returns the offset in bytes at which a name contains a text, whatever the name's case.

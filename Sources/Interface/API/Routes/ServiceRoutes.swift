@@ -24,7 +24,8 @@ let serviceRoutes: [Route] = [
       .map(request.shown)
     return try request.json(
       request.selected(found) { $0 }.chosen(choice.count, by: choice.key), headers: request.indexHeaders(index))
-  }.measured("service_registration.get_service", "service_registration.read").filtered(),
+  }.inline(counting: InlineRecords.ofService).measured("service_registration.get_service", "service_registration.read")
+    .filtered(),
   Route([.delete], "/v1/service/:name/:id", .server, .namespace(.submitJob, .deleteServiceRegistration)) {
     request, context in
     let namespace = request.namespace == "*" ? "default" : request.namespace

@@ -19,7 +19,7 @@ let variableRoutes: [Route] = [
       metadata.lock = stored.lock?.shown(at: now, withID: request.caller.rights.isManagement)
       return metadata
     }
-  }.measured("variables.list", "variables.list").filtered(),
+  }.inline { _, state in state.variables.count }.measured("variables.list", "variables.list").filtered(),
   Route([.get], "/v1/var/:path*", .server, .variable(.variableRead)) { request, context in
     let key = request.variableKey
     let (state, index) = try await request.read(context, watching: [.variable(key)]) {

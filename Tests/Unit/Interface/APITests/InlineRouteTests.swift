@@ -14,6 +14,9 @@ import Testing
     (.get, "/v1/namespace/db", "", 200),
     (.head, "/v1/namespace/db", "", 200),
     (.get, "/v1/namespaces", "", 200),
+    (.get, "/v1/node/pools", "", 200),
+    (.get, "/v1/operator/scheduler/configuration", "", 200),
+    (.get, "/v1/service/web", "", 200),
     (.get, "/v1/jobs?prefix=web", "", 200),
     (.get, "/v1/job/web/summary", "", 404),
     (.put, "/v1/namespace/db", #"{"Name": "other"}"#, 400),
@@ -45,10 +48,10 @@ import Testing
     }
 
     #expect(try await test.register("web").status == 200)
-    for target in ["/v1/jobs", "/v1/evaluations", "/v1/job/web/evaluations", "/v1/namespace/db"] {
+    for target in ["/v1/jobs", "/v1/evaluations", "/v1/job/web/evaluations", "/v1/namespace/db", "/v1/vars"] {
       #expect(try runsInline(target), "\(target)")
     }
-    for target in ["/v1/jobs?index=5", "/v1/jobs?filter=Stop", "/v1/job/web/versions"] {
+    for target in ["/v1/jobs?index=5", "/v1/jobs?filter=Stop", "/v1/job/web/versions", "/v1/service/web?namespace=*"] {
       #expect(try !runsInline(target), "\(target)")
     }
 
