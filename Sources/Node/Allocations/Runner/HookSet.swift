@@ -6,6 +6,8 @@ struct HookSet {
   /// The hooks of one task.
   struct Entry {
     let hooks: [any TaskHook]
+    /// The same hooks. Every event of an allocation visits those of all its tasks, and converting an array casts each element.
+    fileprivate let asHooks: [any Hook]
     /// The step that was queued last; each waits for the one before.
     var lastStep: Task<Void, Never>?
     /// The latest set-up.
@@ -25,7 +27,10 @@ struct HookSet {
 
   init(_ order: HookOrder, tasks names: [String]) {
     allocation = order.allocation
-    for name in names { tasks[name] = Entry(hooks: order.task()) }
+    for name in names {
+      let hooks: [any TaskHook] = order.task()
+      tasks[name] = Entry(hooks: hooks, asHooks: hooks)
+    }
   }
 
   func of(_ task: String) -> [any TaskHook] { tasks[task]?.hooks ?? [] }
@@ -33,7 +38,7 @@ struct HookSet {
   /// The allocation's hooks, then those of the tasks.
   func all(with names: [String]) -> [any Hook] {
     var all: [any Hook] = allocation
-    for name in names { for hook in of(name) { all.append(hook) } }
+    for name in names { all += tasks[name]?.asHooks ?? [] }
     return all
   }
 
@@ -47,6 +52,8 @@ struct HookSet {
     for entry in tasks.values { entry.setUp?.cancel() }
     for hook in all(with: Array(tasks.keys)) { hook.detach() }
   }
+
+  func states(ofTask task: String) -> [String: Blob] { Self.states(of: tasks[task]?.asHooks ?? []) }
 
   /// What is stored of hooks, by their names.
   static func states(of hooks: [any Hook]) -> [String: Blob] {

@@ -61,7 +61,7 @@ extension AllocationRunner {
     var changes: [ClientChange] = [.put(.allocationState, key: id.description, Binary.encode(local))]
     for (name, member) in machine.members {
       var task = TaskLocalState(member.machine)
-      task.hookStates = HookSet.states(of: hooks.of(name))
+      task.hookStates = hooks.states(ofTask: name)
       if [.running, .shutdownDelay, .killing, .forceKilling].contains(member.machine.phase) {
         task.handle = handles[name]
       }

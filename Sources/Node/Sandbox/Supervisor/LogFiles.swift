@@ -46,11 +46,7 @@ public enum LogFiles {
   public static func sizes(in directory: borrowing FileDescriptor, prefix: String) throws(SystemError)
     -> [String: Int64]
   {
-    var sizes: [String: Int64] = [:]
-    for (name, status) in try all(in: directory) where name.utf8.starts(with: prefix.utf8) {
-      sizes[name] = Int64(clamping: status.size)
-    }
-    return sizes
+    try all(in: directory, prefix: prefix).mapValues { Int64(clamping: $0.size) }
   }
 
   /// The supervisor's files of all tasks; those of another owner are given to `owner`.
@@ -63,10 +59,12 @@ public enum LogFiles {
     return files
   }
 
-  private static func all(in directory: borrowing FileDescriptor) throws(SystemError) -> [String: FileStatus] {
+  private static func all(in directory: borrowing FileDescriptor, prefix: String = "") throws(SystemError)
+    -> [String: FileStatus]
+  {
     var names: [String] = []
     try directory.visitEntries { entry in
-      if isLogName(entry.name) { names.append(entry.name) }
+      if entry.name.utf8.starts(with: prefix.utf8), isLogName(entry.name) { names.append(entry.name) }
       return true
     }
     let earlierOwner = try directory.status().uid
@@ -80,7 +78,11 @@ public enum LogFiles {
       }
     }
     let mayBeEarlier: Bool = current.isEmpty && (try? directory.extendedAttribute(marker)) == nil
-    return mayBeEarlier ? earlier : current
+    guard mayBeEarlier, !earlier.isEmpty else { return current }
+    if prefix.isEmpty { return earlier }
+
+    // The logs of another task may show that these are not the supervisor's.
+    return try all(in: directory).filter { $0.key.utf8.starts(with: prefix.utf8) }
   }
 
   private static func isMarked(_ name: String, in directory: borrowing FileDescriptor) -> Bool {
