@@ -72,8 +72,8 @@ struct FilteredAllocation: Record {
   @Indirect var whole: Allocation? = nil
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
-    if !_job.isZero { v.field(320, "Job", &_job) }
     stub?.visit(&v)
+    if !_job.isZero { v.field(320, "Job", &_job) }
     var expanded = whole
     expanded?.visit(&v)
   }

@@ -38,7 +38,7 @@ public struct FilterExpression: Sendable {
 /// What a selector leads to.
 private enum Datum {
   case record(any Record)
-  /// An optional record, or one inside it. It behaves like its JSON object, which is made only if a selector ends here.
+  /// An indirect record, or one inside it. It behaves like its JSON object, which is made only if a selector ends here.
   case part(any Record)
   case value(JSONValue)
   /// A key that the map has not.
@@ -50,16 +50,12 @@ private enum Datum {
   }
 }
 
-/// A field that holds a record or nothing.
-private protocol OptionalRecord {
+/// An `Indirect` record, which a cast to `Record` does not look into.
+private protocol IndirectRecord {
   var record: (any Record)? { get }
 }
 
-extension Optional: OptionalRecord where Wrapped: Record {
-  fileprivate var record: (any Record)? { self }
-}
-
-extension Indirect: OptionalRecord where Value: Record {
+extension Indirect: IndirectRecord where Value: Record {
   fileprivate var record: (any Record)? { wrappedValue }
 }
 
@@ -274,10 +270,10 @@ private struct FieldFinder: FieldVisitor {
     }
     if T.self == String.self, let text = value as? String {
       found = .value(.string(text))
-    } else if T.self is any Record.Type, let record = value as? any Record {
+    } else if let record = value as? any Record {
       found = .record(record)
-    } else if T.self is any OptionalRecord.Type, let optional = value as? any OptionalRecord {
-      found = optional.record.map(Datum.part) ?? .value(.null)
+    } else if let indirect = value as? any IndirectRecord {
+      found = indirect.record.map(Datum.part) ?? .value(.null)
     } else {
       found = Datum(encoding: value)
     }

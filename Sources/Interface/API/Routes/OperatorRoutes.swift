@@ -50,7 +50,7 @@ let operatorRoutes: [Route] = [
       answer.index = try context.theServer().reader.index(of: .schedulerConfiguration)
     }
     return try request.json(answer, headers: request.indexHeaders(answer.index))
-  }.inline(),
+  },
   Route([.get], "/v1/operator/raft/configuration", .server, .management) { request, context in
     let server = try context.theServer()
     let raftStatus = server.raftStatus

@@ -47,28 +47,26 @@ struct Sample: Record {
   }
 }
 
-private struct OptionalSamples: Record {
+private struct IndirectSamples: Record {
   @Indirect var boxed: Sample? = Sample()
-  var plain: Sample? = Sample()
-  var missing: Sample?
+  @Indirect var missing: Sample? = nil
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Boxed", &_boxed)
-    v.field(2, "Plain", &plain)
-    v.field(3, "Missing", &missing)
+    v.field(2, "Missing", &_missing)
   }
 }
 
 @Suite struct FilterExpressionTests {
-  @Test(arguments: ["Boxed", "Plain"]) func anOptionalRecordIsReadLikeItsJSON(field: String) throws {
-    func selects(_ text: String) throws -> Bool { try FilterExpression(text).selects(OptionalSamples()) }
+  @Test func anIndirectRecordIsReadLikeItsJSON() throws {
+    func selects(_ text: String) throws -> Bool { try FilterExpression(text).selects(IndirectSamples()) }
 
     for rest in [".Count == 3", ".Part.Size == 7", ".Meta.env == prod", " is not nil", ".Part is not empty"] {
-      #expect(try selects(field + rest), "\(rest)")
+      #expect(try selects("Boxed" + rest), "\(rest)")
       #expect(try !selects("Missing" + rest), "\(rest)")
     }
-    #expect(try !selects("\(field).Count == 4 or \(field).Nothing == 3 or \(field).Part.Nothing == 3"))
-    #expect(try selects("any \(field).Part as key { key == Size }"))
+    #expect(try !selects("Boxed.Count == 4 or Boxed.Nothing == 3 or Boxed.Part.Nothing == 3"))
+    #expect(try selects("any Boxed.Part as key { key == Size }"))
   }
 
   @Test(
