@@ -47,7 +47,28 @@ struct Sample: Record {
   }
 }
 
+private struct IndirectSamples: Record {
+  @Indirect var boxed: Sample? = Sample()
+  @Indirect var missing: Sample? = nil
+
+  mutating func visit<V: FieldVisitor>(_ v: inout V) {
+    v.field(1, "Boxed", &_boxed)
+    v.field(2, "Missing", &_missing)
+  }
+}
+
 @Suite struct FilterExpressionTests {
+  @Test func anIndirectRecordIsReadLikeItsJSON() throws {
+    func selects(_ text: String) throws -> Bool { try FilterExpression(text).selects(IndirectSamples()) }
+
+    for rest in [".Count == 3", ".Part.Size == 7", ".Meta.env == prod", " is not nil", ".Part is not empty"] {
+      #expect(try selects("Boxed" + rest), "\(rest)")
+      #expect(try !selects("Missing" + rest), "\(rest)")
+    }
+    #expect(try !selects("Boxed.Count == 4 or Boxed.Nothing == 3 or Boxed.Part.Nothing == 3"))
+    #expect(try selects("any Boxed.Part as key { key == Size }"))
+  }
+
   @Test(
     arguments: [
       ("ID == a1", true), ("ID==\"a1\"", true), ("ID != `a1`", false), ("Count == 3", true), ("Count == \"0x3\"", true),
