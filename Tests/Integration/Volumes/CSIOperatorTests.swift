@@ -26,7 +26,7 @@ import Testing
       _ = try await server.allocation(of: "app", being: "lost")
       _ = try await server.allocation(of: "other", being: "lost")
       try await server.succeeds("system", "gc")
-      try await until("the lost allocation is collected") { try await server.allocations(of: "app").isEmpty }
+      #expect(try await server.allocations(of: "app").count == 1, "the instance still names it")
       let command = "`serai volume detach -namespace default data \(node.prefix(8))`"
       let evaluations = try await server.get("/v1/job/app/evaluations").arrayValue ?? []
       let blocked = try #require(evaluations.first { $0["Status"] == "blocked" }?["ID"]?.stringValue)
