@@ -26,7 +26,7 @@ extension Reconciler {
     for group in groups where group.rollout.proven != job.version {
       if let state = group.firstState(isReturn: input.isReturn) {
         new.taskGroups[group.name] = state
-      } else if group.goal.position != nil {
+      } else if group.goal.count > 0 {
         group.rollout.proven = job.version
       }
     }
@@ -60,10 +60,12 @@ extension Reconciler {
 
   /// Empty unless the target only changes counts of a version whose update has failed.
   private var groupsScaledAfterFailure: Set<String> {
-    guard let failed = input.latestDeployment, failed.status == .failed, failed.jobVersion == formerTarget,
-      let earlier = world.version(failed.jobVersion)?.value, failed.deploys(earlier), job.repeats(earlier),
-      job.taskGroups.map(\.pinnedImages) == earlier.taskGroups.map(\.pinnedImages),
-      groups.contains(where: \.goal.isUnproven)
+    // A count of 0 makes no deployment, so the former target need not be the version that has failed.
+    guard let failed = input.latestDeployment, failed.status == .failed, failed.jobCreateIndex == job.createIndex,
+      let tried = world.version(failed.jobVersion)?.value, let earlier = formerTarget.flatMap(world.version)?.value,
+      job.repeats(tried), job.repeats(earlier), earlier.stop != true,
+      job.taskGroups.map(\.pinnedImages) == tried.taskGroups.map(\.pinnedImages),
+      !input.isRetry, groups.contains(where: \.goal.changesMoreThanCount)
     else { return [] }
     return Set(zip(job.taskGroups, earlier.taskGroups).filter { $0.count != $1.count }.map(\.0.name))
   }

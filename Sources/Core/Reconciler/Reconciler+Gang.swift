@@ -131,7 +131,7 @@ extension Reconciler {
         guard isLost || !copy.isStopped && (!copy.hasEnded || isSpent) else { continue }
 
         let own = reason == .gangBroken && copy.request.migrate == true ? .migrating : reason
-        planner.change(last, .stop(!isLost ? own : copy.contactSince == nil ? .nodeGone : .nodeLost))
+        planner.change(last, .stop(isLost ? copy.reasonOfLoss : own))
         if own != .migrating { group.updates.stop += 1 }
       }
     }
@@ -165,10 +165,9 @@ extension Reconciler {
     guard answers.contains(where: { !$0.placed.isEmpty }) else { return }
 
     for group in groups { for (place, _) in group.instances { group.remove(place) } }
-    for (position, group) in wanted.enumerated() {
-      for (place, id, node) in answers[position].placed {
-        var member = Member(record: Instance(at: place))
-        member.holder = Copy(placed: id, on: node, for: orders[position].requests[place.index])
+    for (group, answer) in zip(wanted, answers) {
+      for (request, holder) in answer.placed {
+        var member = Member(record: Instance(at: request.place), holder: holder)
         member.record.failures = failures
         group.placedHolders += 1
         group.write(member)

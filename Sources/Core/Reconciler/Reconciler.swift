@@ -21,6 +21,8 @@ package final class Reconciler {
     package var latestDeployment: Deployment?
     /// A failed deployment has gone back to the target, which therefore needs no canaries.
     package var isReturn: Bool = false
+    /// An operator has submitted the target after a failure whose cause may be gone.
+    package var isRetry: Bool = false
     /// The groups that a dependency keeps from starting.
     package var heldGroups: Set<String> = []
     /// Capacity that a surplus instance keeps would then be taken from other jobs.
@@ -102,9 +104,9 @@ package final class Reconciler {
   /// The active deployment that placements belong to.
   package var deploymentID: Identifier { deployment?.isActive == true ? deployment?.id ?? .none : .none }
 
-  /// For each group, its former names and how many live copies it had on each node.
-  package var presence: [(name: String, formerNames: [String], copies: OrderedTable<Identifier, Int>)] {
-    groups.map { ($0.name, $0.rollout.formerNames, $0.copiesBefore) }
+  /// For each group, its former names and how many live copies it has on each node.
+  package var presence: [(name: String, formerNames: [String], copies: [Identifier: Int])] {
+    groups.map { ($0.name, $0.rollout.formerNames, $0.ledger.copiesByNode) }
   }
 
   // MARK: The job's step
@@ -113,11 +115,18 @@ package final class Reconciler {
   private func renameGroups(_ stored: inout [String: JobRecords.Group]) {
     guard job.isLongRunning else { return }
     let names = Set(job.taskGroups.map(\.name))
-    let earlier = formerTarget.flatMap(world.version)?.value.taskGroups.map(\.name) ?? stored.keys.sorted()
-    let gone = earlier.filter { !names.contains($0) && stored[$0]?.instances.isEmpty == false }
-    let added = job.taskGroups.filter { stored[$0.name] == nil && $0.count != 0 && $0.dependency == nil }
+    let gone = stored.filter { !names.contains($0.key) && $0.value.instances.contains { !$0.value.value.isRetired } }
+    let added = job.taskGroups.filter { $0.count != 0 && $0.dependency == nil }
+    let earlier = formerTarget.flatMap(world.version)?.value
 
-    for (old, new) in zip(gone, added.map(\.name)) {
+    // The most alike are paired first.
+    let pairs = gone.keys.sorted().flatMap { old in
+      added.map {
+        (old: old, new: $0.name, likeness: $0.traits.intersection(earlier?.group(named: old)?.traits ?? []).count)
+      }
+    }
+    for (old, new, _) in pairs.sorted(by: { $0.likeness > $1.likeness }) where stored[old] != nil && stored[new] == nil
+    {
       stored[new] = stored.removeValue(forKey: old)
       stored[new]?.rollout.formerNames.removeAll { names.contains($0) }
       stored[new]?.rollout.formerNames.append(old)
@@ -129,8 +138,7 @@ package final class Reconciler {
     var rollout = stored?.rollout ?? GroupRollout()
     let isNewTarget = stored == nil || rollout.target != job.version
     if isNewTarget {
-      let earlier = rollout
-      rollout = GroupRollout()
+      let earlier = exchange(&rollout, with: GroupRollout())
       rollout.target = job.version ?? 0
       rollout.proven = earlier.proven
       rollout.values = earlier.values
@@ -193,56 +201,55 @@ package final class Reconciler {
   // MARK: The rows
 
   private func takeRows() {
-    var hasChanged = true
-    while hasChanged, outcome.brokenInvariant == nil {
+    var writes: Int { groups.reduce(0) { $0 + $1.writes } }
+    var writesWhenSettled = 0
+
+    repeat {
       // What the surplus gives back of the quota, the new instances may have.
       let defersSurplus = !input.mayPreempt && groups.contains { $0.ledger[.outdated] > 0 && $0.goal.gate == .open }
-      if !defersSurplus { _ = retireSurplus() }
-      settle()
+      if !defersSurplus { retireSurplus() }
+      for group in groups { group.settle() }
       if groups.contains(where: { $0.ledger[.spent] > 0 }) { outcome.failure = .unhealthy }
+      writesWhenSettled = writes
 
-      hasChanged = placeHolders()
-      for group in groups where group.grantTickets() { hasChanged = true }
-      if groups.allSatisfy({ $0.ledger[.preparing] == 0 }), retireSurplus() { hasChanged = true }
+      placeHolders()
+      for group in groups { group.grantTickets() }
+      if groups.allSatisfy({ $0.ledger[.preparing] == 0 }) { retireSurplus() }
 
       let isStepPrepared = groups.allSatisfy { $0.ledger[.fetching] == 0 }
-      for group in groups where group.switchToPrepared(isStepPrepared: isStepPrepared) { hasChanged = true }
-    }
+      for group in groups { group.switchToPrepared(isStepPrepared: isStepPrepared) }
+      outcome.brokenInvariant = groups.first(where: \.isRestless).map { "group \"\($0.name)\" does not come to rest" }
+    } while writes > writesWhenSettled && outcome.brokenInvariant == nil
+
     for group in groups { group.placeVolumeStandbys() }
   }
 
-  private func settle() {
-    for group in groups {
-      group.settle()
-      if group.steps > group.mostSteps { outcome.brokenInvariant = "group \"\(group.name)\" does not come to rest" }
+  /// An update that could not be prepared stops nothing, not even a group that it removes.
+  private func retireSurplus() {
+    for group in groups where deployment?.hasFailedToPrepare != true || group.goal.position != nil {
+      for member in group.surplus.sorted().compactMap(group.member) { group.retireSurplus(member) }
     }
   }
 
-  /// An update that could not be prepared stops nothing, not even a group that it removes.
-  private func retireSurplus() -> Bool {
-    let keepsRemovedGroups = deployment?.hasFailedToPrepare == true
-    return groups.filter { !keepsRemovedGroups || $0.goal.position != nil }.count { $0.retireSurplus() } > 0
-  }
-
   /// Row 8 for all groups at once, because some jobs start only as a whole.
-  private func placeHolders() -> Bool {
-    let wanted = groups.map { (group: $0, wanted: $0.missingHolders()) }.filter { !$0.wanted.order.requests.isEmpty }
-    guard !wanted.isEmpty else { return false }
+  private func placeHolders() {
+    let wanted = groups.map { (group: $0, order: $0.missingHolders()) }.filter { !$0.order.requests.isEmpty }
+    guard !wanted.isEmpty else { return }
 
     let mayReplace = groups.contains { $0.ledger[.asksUpdate] > 0 || $0.ledger[.asksMove] > 0 }
-    let answers = planner.place(wanted.map(\.wanted.order), mayReplace: mayReplace)
-    for (item, answer) in zip(wanted, answers) { item.group.take(answer, for: item.wanted) }
-    return true
+    let answers = planner.place(wanted.map(\.order), mayReplace: mayReplace)
+    for (item, answer) in zip(wanted, answers) { item.group.take(answer, for: item.order) }
   }
 
   // MARK: The outcome
 
   private func report(_ group: GroupRun) {
-    let (goal, ledger) = (group.goal, group.ledger)
+    let goal = group.goal
+    let ledger = group.ledger
     var holds = group.holds
     var updates = group.updates
 
-    for member in ledger.places(.waiting).compactMap(group.member) {
+    for member in group.members(.waiting) {
       let timeouts = goal.timeouts(of: member)
       holds += goal.holds(of: member)
       outcome.timeouts += timeouts
@@ -260,21 +267,20 @@ package final class Reconciler {
     // A plan shows the size of a step, also when the step has to wait for the budget.
     let goesOn = goal.gate == .open && (ledger[.rejected] == 0 || group.isNewTarget)
     let asking = goesOn ? ledger[.asksUpdate] + ledger[.preparing] : 0
-    let begun = max(group.beganUpdates, min(asking, goal.strategy.map { $0.maxParallel ?? 1 } ?? .max))
+    let begun = max(group.beganUpdates, min(asking, goal.parallelUpdates))
     if goal.gate == .canaries { updates.canary += UInt64(begun) } else { updates.destructiveUpdate = UInt64(begun) }
 
     let added = goal.isOnEveryNode ? 0 : group.unplaceable[.missing]?.count { group.instances[$0] != nil } ?? 0
     let changed = Int(updates.migrate + updates.inPlaceUpdate) + begun + group.placedHolders + added
     updates.ignore = UInt64(max(ledger[.instance] + ledger[.canary] - changed, 0))
 
-    let runsNowhere = goal.isOnEveryNode && goal.count > 0 && ledger[.open] == 0
-    let hasBegun = goal.progress != nil || ledger[.asksRemoval] > 0
+    let hasNoNode = goal.isOnEveryNode && goal.count > 0 && ledger[.open] == 0
+    let isLeaving = goal.progress != nil || ledger[.asksRemoval] > 0
+    let runsNowhere = hasNoNode && (isLeaving || ledger[.live] == 0) && (job.isLongRunning || ledger[.instance] == 0)
     outcome.groups.append(
       Outcome.Group(
         name: group.name, updates: updates, holds: holds, withdrawnRequests: group.withdrawnRequests,
-        runsNowhere: runsNowhere && (hasBegun || ledger.copiesByNode.isEmpty)
-          && (job.isLongRunning || ledger[.instance] == 0),
-        isNewTarget: group.isNewTarget))
+        runsNowhere: runsNowhere, isNewTarget: group.isNewTarget))
 
     let times = [ledger.nextWake, group.rollout.progressBy, ledger[.asksUpdate] > 0 ? group.rollout.nextStepAt : nil]
     outcome.wakeAt = (times + [outcome.wakeAt]).compactMap(\.self).filter { $0 > world.now }.min()
@@ -282,19 +288,22 @@ package final class Reconciler {
 
   private var recordChanges: RecordChanges? {
     let kept = groups.filter { !$0.instances.isEmpty || job.group(named: $0.name) != nil }
-    guard rewritesRecords || kept.count < groups.count else {
-      var changes = RecordChanges()
-      changes.groups = groups.compactMap(\.changes)
-      return changes.groups.isEmpty ? nil : changes
-    }
-
     // A job that only waits in the queue has nothing to remember.
-    let isUnused = kept.allSatisfy(\.instances.isEmpty) && outcome.deployment == nil
-    if isUnused, input.isAdopted { return nil }
+    if input.isAdopted, kept.allSatisfy(\.instances.isEmpty), outcome.deployment == nil { return nil }
 
-    var records = JobRecords()
-    for group in kept { records.groups[group.name] = group.records }
-    return records.whole
+    var changes = RecordChanges()
+    changes.isWhole = rewritesRecords || kept.count < groups.count
+    changes.groups = kept.compactMap { $0.changes(isWhole: changes.isWhole) }
+    return changes == RecordChanges() ? nil : changes
+  }
+}
+
+extension TaskGroup {
+  /// What tends to stay when a group gets a new name.
+  fileprivate var traits: Set<String> {
+    let ofServices = (services + tasks.flatMap(\.services)).map { "service \($0.name)" }
+    let ofTasks = tasks.flatMap { ["task \($0.name)", "config \(JSON.text($0.config))"] }
+    return Set(ofServices + ofTasks + ["count \(count ?? 1)"])
   }
 }
 

@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Reconciler
 import State
 
 /// The allocations of one job that will exist once the plan is applied, counted by node and group so that ranking a group does
@@ -7,16 +8,15 @@ import State
 struct PresentAllocations: Sendable {
   /// The groups that the target has renamed, by their former names.
   var renamed: [String: String] = [:]
+  /// By group and node. The caller enters the stored allocations.
+  var byGroup: [String: [Identifier: Int]] = [:]
 
   /// Nil if the job has no live allocation.
   private var owner: (job: JobKey, state: Shared<StateReader>)?
   private var removed: Set<Identifier> = []
-  private var countBySlot: [Int: Int] = [:]
-  private var countByGroupAndSlot: [String: [Int: Int]] = [:]
 
   init() {}
 
-  /// The caller counts the stored allocations before it asks for `occupants`.
   init(of job: JobKey, _ state: StateReader) {
     if state.activity[job]?.liveAllocations ?? 0 > 0 { owner = (job, Shared(state)) }
   }
@@ -30,28 +30,17 @@ struct PresentAllocations: Sendable {
     return !allocation.value.isTerminal && allocation.value.jobKey == owner.job && !removed.contains(id)
   }
 
-  mutating func remove(_ allocation: StoredAllocation, _ columns: NodeColumns) {
+  mutating func remove(_ allocation: StoredAllocation) {
     guard contains(allocation.id) else { return }
     removed.insert(allocation.id)
-
-    guard let slot = columns.slot(of: allocation.nodeID) else { return }
-    count(-1, slot: slot, group: renamed[allocation.groupName] ?? allocation.groupName)
+    count(-1, on: allocation.nodeID, group: renamed[allocation.groupName] ?? allocation.groupName)
   }
 
-  /// For each node, how many allocations there belong to `group` and how many to the job's other groups.
-  func occupants(group: String) -> [GroupRanking.Occupant] {
-    let ofGroup: [Int: Int] = countByGroupAndSlot[group] ?? [:]
-    var occupants: [GroupRanking.Occupant] = []
-    for (slot, total) in countBySlot {
-      let own: Int = ofGroup[slot] ?? 0
-      if own > 0 { occupants.append(GroupRanking.Occupant(slot: slot, isOfGroup: true, count: own)) }
-      if total > own { occupants.append(GroupRanking.Occupant(slot: slot, isOfGroup: false, count: total - own)) }
-    }
-    return occupants
+  func occupants(group: String) -> GroupRanking.Occupants {
+    GroupRanking.Occupants(ofGroup: byGroup[group] ?? [:], ofOthers: byGroup.filter { $0.key != group }.map(\.value))
   }
 
-  mutating func count(_ amount: Int, slot: Int, group: String) {
-    countBySlot[slot, default: 0] += amount
-    countByGroupAndSlot[group, default: [:]][slot, default: 0] += amount
+  mutating func count(_ amount: Int, on node: Identifier, group: String) {
+    byGroup[group, default: [:]].count(amount, for: node)
   }
 }

@@ -145,7 +145,7 @@ struct SchedulingRun {
     // One that has ended keeps the status that its client reported.
     if !allocation.value.isClientTerminal { change.clientStatus = reason.clientStatus }
     plan.changes.append(change)
-    present.remove(allocation.value, columns)
+    present.remove(allocation.value)
     quota?.give(allocation.value, isLost: change.clientStatus == .lost)
   }
 
@@ -201,10 +201,11 @@ struct SchedulingRun {
     for victim in choice.victims { preempt(victim, for: placement.id) }
     plan.placements.append(placement)
     placedGroups.insert(name)
-    answers[name, default: PlacementAnswer()].placed.append((request.place, placement.id, node))
+    answers[name, default: PlacementAnswer()].placed.append(
+      (request, Copy(placed: placement.id, on: node, for: request)))
     if !choice.victims.isEmpty { use.evict(placement.preempted, slot: choice.slot) }
     use.take(choice.demand, holdings: choice.holdings, slot: choice.slot, incumbent: choice.takenOver)
-    present.count(1, slot: choice.slot, group: name)
+    present.count(1, on: node, group: name)
     if quota != nil, !placement.isStandby, !placement.canary {
       let instance = instance(placement.nameIndex, of: group, on: node)
       quota?.inheritDisk(of: instance)
@@ -248,8 +249,7 @@ struct SchedulingRun {
   /// For a rehearsal, which has no ledgers.
   mutating func notePresent(_ allocations: [Shared<StoredAllocation>]) {
     for allocation in allocations where !allocation.value.isTerminal {
-      guard let slot = columns.slot(of: allocation.value.nodeID) else { continue }
-      present.count(1, slot: slot, group: allocation.value.groupName)
+      present.count(1, on: allocation.value.nodeID, group: allocation.value.groupName)
     }
   }
 

@@ -23,14 +23,16 @@ extension Ledger {
     return unavailable < limit
   }
 
-  func permitsTicket(for member: Member, limit: Int, isMove: Bool, overlaps: Bool = false) -> Bool {
+  func permitsTicket(for member: Member, limit: Int, isMove: Bool, overlaps: Bool = false, mayFindNoNode: Bool = false)
+    -> Bool
+  {
     let place = member.place
     if place.isCanary { return true }
 
     // A holder that does not serve has nothing to lose, so a broken group can be repaired.
     guard member.mayServe else { return others(.ticketWhileDown, than: place) < limit }
     if overlaps { return others(.ticket, than: place) < limit }
-    return permitsStop(of: place, limit: limit, isMove: isMove, countsTickets: true)
+    return permitsStop(of: place, limit: limit, isMove: isMove, countsTickets: true, mayFindNoNode: mayFindNoNode)
   }
 }
 
@@ -54,10 +56,12 @@ package struct Budget {
 
   package subscript(mark: Mark) -> Int { ledger[mark] }
 
+  private func member(at place: Instance.Place) -> Member? { instances[place].map { goal.member($0.value) } }
+  private func members(_ mark: Mark) -> [Member] { ledger.places(mark).compactMap(member) }
+
   /// Nil if the allocation is not the holder of one of the group's instances.
   private func member(heldBy allocation: StoredAllocation) -> Member? {
-    let record = instances[Instance.Place(of: allocation)]?.value
-    return record?.holder == allocation.id ? record.map(goal.member) : nil
+    member(at: Instance.Place(of: allocation)).flatMap { $0.holder?.id == allocation.id ? $0 : nil }
   }
 
   package func mayServe(_ allocation: StoredAllocation) -> Bool { member(heldBy: allocation)?.mayServe ?? true }
@@ -70,9 +74,7 @@ package struct Budget {
   /// Whether an allocation may be stopped for a move, after which it may find no node.
   package func permits(moving allocation: StoredAllocation) -> Bool {
     guard let member = member(heldBy: allocation) else { return true }
-    let limit = goal.group.parallelMoves
-    guard member.mayServe else { return ledger.permitsTicket(for: member, limit: limit, isMove: true) }
-    return ledger.permitsStop(of: member.place, limit: limit, isMove: true, countsTickets: true, mayFindNoNode: true)
+    return ledger.permitsTicket(for: member, limit: goal.group.parallelMoves, isMove: true, mayFindNoNode: true)
   }
 
   /// Counts a restart that was permitted.
@@ -85,10 +87,9 @@ package struct Budget {
 
   /// Why no instance that is to leave a draining node can begin to.
   package var drainRefusals: [Hold] {
-    let held = ledger.places(.waiting).compactMap { instances[$0] }.flatMap { goal.holds(of: goal.member($0.value)) }
-    let halts = held.filter { if case .templateHalt = $0 { true } else { false } }
+    let halts = members(.waiting).flatMap(goal.holds).filter { if case .templateHalt = $0 { true } else { false } }
 
-    let asking = ledger.places(.asksMove).compactMap { instances[$0].map { goal.member($0.value) } }
+    let asking = members(.asksMove)
     let overlaps = goal.job.allowsOverlap(in: goal.group)
     let isRefused = asking.allSatisfy {
       !ledger.permitsTicket(for: $0, limit: goal.group.parallelMoves, isMove: true, overlaps: overlaps)
@@ -97,15 +98,12 @@ package struct Budget {
   }
 
   /// What a refused stop waits for.
-  package var unavailable: Shared<StoredAllocation>? {
-    ledger.awaited { instances[$0].map { goal.member($0.value) } }
-  }
+  package var unavailable: Shared<StoredAllocation>? { ledger.awaited(member) }
 
   /// Whether a group of a batch job has work that runs, or is still to run.
   package var hasWorkLeft: Bool {
-    let waiting = ledger.places(.waiting).compactMap { instances[$0] }
-    return ledger[.missing] > 0 || ledger[.vacant] > 0 || !goal.isOnEveryNode && ledger[.instance] < goal.count
-      || waiting.contains { !goal.timeouts(of: goal.member($0.value)).isEmpty }
+    ledger[.missing] > 0 || ledger[.vacant] > 0 || !goal.isOnEveryNode && ledger[.instance] < goal.count
+      || members(.waiting).contains { !goal.timeouts(of: $0).isEmpty }
   }
 }
 

@@ -28,7 +28,7 @@ extension GroupRun {
   /// Promotes, retires and adds a service's canaries.
   func fitCanaries() {
     var live: Set<Int> = []
-    for var canary in ledger.places(.canary).compactMap(member) where !canary.record.isRetired {
+    for var canary in members(.canary) where !canary.record.isRetired {
       let last = canary.holder ?? canary.away.last
       if canary.liveHolder?.stored?.value.isCanary == false {
         promote(&canary)
@@ -42,11 +42,11 @@ extension GroupRun {
     guard !goal.isOnEveryNode, live.count < goal.wantedCanaries else { return }
 
     // Canaries bear the names of the instances that they will replace.
-    let regular = allMembers.filter { !$0.place.isCanary && !$0.record.isRetired }
+    let regular = regularMembers
     let outdated = regular.filter { goal.method(for: $0) != .inPlace && !goal.hasTarget($0) }.map(\.place.index)
     let all = 0..<regular.count + goal.wantedCanaries
     for index in outdated + all where live.count < goal.wantedCanaries && live.insert(index).inserted {
-      var canary = newMember(at: Instance.Place(index: index, isCanary: true))
+      var canary = member(orNewAt: Instance.Place(index: index, isCanary: true))
       canary.record.standing = .owed
       write(canary)
     }
@@ -54,9 +54,8 @@ extension GroupRun {
 
   /// Makes a canary's holder the overlapping successor of the instance with its index. Row 11 does the rest.
   private func promote(_ canary: inout Member) {
-    let place = Instance.Place(index: canary.place.index)
-    var member = member(at: place).flatMap { $0.record.isRetired ? nil : $0 } ?? newMember(at: place)
-    if member.successor != nil { dropSuccessor(of: &member, hasFailed: false) }
+    var member = member(orNewAt: Instance.Place(index: canary.place.index))
+    if member.successor != nil { dropSuccessor(of: &member) }
 
     member.successor = canary.holder.take()
     member.record.ticket = Instance.Ticket(.update, .overlapping)
@@ -70,8 +69,9 @@ extension GroupRun {
   func fitCount() {
     let count = goal.count
     if goal.job.type == .service, ledger[.instance] < count {
-      for index in freeIndexes(count - ledger[.instance]).listed {
-        var member = newMember(at: Instance.Place(index: index))
+      let free = freeIndexes(count - ledger[.instance])
+      for index in free.gaps + free.rest {
+        var member = member(orNewAt: Instance.Place(index: index))
         // Its failure is the deployment's.
         if goal.progress != nil { member.record.standing = .owed }
         write(member)
@@ -79,7 +79,7 @@ extension GroupRun {
     }
 
     guard goal.isOnEveryNode ? isNewTarget || count == 0 : ledger[.instance] > count else { return }
-    var extra = allMembers.filter { !$0.place.isCanary && !$0.record.isRetired }
+    var extra = regularMembers
     if goal.isOnEveryNode {
       extra.removeAll { $0.place.index < count }
     } else {
@@ -105,33 +105,22 @@ extension GroupRun {
 
   /// Whether a surplus instance may run on while the new version can still fail to be prepared.
   private func isWorthKeeping(_ member: Member) -> Bool {
-    guard goal.job.type == .service, let holder = member.liveHolder, let allocation = holder.stored?.value else {
-      return false
-    }
+    guard goal.job.type == .service, let holder = member.liveHolder else { return false }
     let hasToLeave = holder.isDraining || holder.isCutOff || holder.request.migrate == true
-    return !hasToLeave && !holder.isDown && planner.prepares(for: allocation)
+    return !hasToLeave && !holder.isDown && prepares(holder)
   }
 
-  /// - Returns: whether there was any.
-  func retireSurplus() -> Bool {
-    let members = surplus.sorted().compactMap(member)
-    for member in members { retireSurplus(member) }
-    return !members.isEmpty
-  }
-
-  private func retireSurplus(_ member: Member) {
+  func retireSurplus(_ member: Member) {
     surplus.remove(member.place)
     let isRemoved = goal.position == nil && goal.job.group(named: name) == nil
     retire(member, isRemoved ? .groupRemoved : goal.position == nil ? .updated : .countReduced)
   }
 
   /// The lowest indexes without an instance: those between the present ones, and those after them.
-  func freeIndexes(_ wanted: Int) -> FreeIndexes {
+  func freeIndexes(_ wanted: Int) -> (gaps: [Int], rest: Range<Int>) {
     let present = ledger[.instance]
     let beyond = instances.from(Instance.Place(index: present)).first { _ in true }
-    guard beyond != nil || instances.count - ledger[.canary] > present else {
-      return FreeIndexes(gaps: [], rest: present..<present + wanted)
-    }
+    if beyond == nil, instances.count - ledger[.canary] == present { return ([], present..<present + wanted) }
 
     var gaps: [Int] = []
     var next = 0
@@ -140,13 +129,6 @@ extension GroupRun {
       next = place.index + 1
       if gaps.count == wanted { break }
     }
-    return FreeIndexes(gaps: gaps, rest: next..<next + wanted - gaps.count)
-  }
-
-  struct FreeIndexes {
-    let gaps: [Int]
-    let rest: Range<Int>
-
-    var listed: [Int] { gaps + rest }
+    return (gaps, next..<next + wanted - gaps.count)
   }
 }

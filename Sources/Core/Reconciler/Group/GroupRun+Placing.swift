@@ -4,28 +4,18 @@ import State
 
 /// Row 8: instances without a live holder get one. That takes nothing away, so it does not ask the budget.
 extension GroupRun {
-  /// The placements that a group wants, and the instances that they are for.
-  struct Wanted {
-    var order: PlacementOrder
-    var members: [Instance.Place: (member: Member, request: PlacementRequest)] = [:]
-
-    mutating func add(_ request: PlacementRequest, for member: Member) {
-      order.requests.append(request)
-      members[member.place] = (member, request)
-    }
-  }
-
-  func missingHolders() -> Wanted {
-    var wanted = Wanted(order: PlacementOrder(group: name))
-    guard goal.position != nil else { return wanted }
+  func missingHolders() -> PlacementOrder {
+    var order = PlacementOrder(group: name)
+    guard goal.position != nil else { return order }
 
     let tried = unplaceable[.missing] ?? []
     let missing = ledger.places(.missing).filter { !tried.contains($0) && !surplus.contains($0) }.compactMap(member)
-    let vacant = ledger.places(.vacant).filter { !tried.contains($0) }.map(newMember)
+    let vacant = ledger.places(.vacant).filter { !tried.contains($0) }.map(member(orNewAt:))
 
     // An instance that has run goes before a new one, and a canary must not take the place that another has just left.
-    let (known, new) = (missing.filter { $0.holder != nil }, missing.filter { $0.holder == nil })
-    let regular = (known + new).filter { !$0.place.isCanary }
+    let regular = (missing.filter { $0.holder != nil } + missing.filter { $0.holder == nil }).filter {
+      !$0.place.isCanary
+    }
     var canaries = goal.gate == .canaries && goal.isOnEveryNode ? goal.wantedCanaries - ledger[.begun] : 0
     for member in regular + vacant + missing.filter(\.place.isCanary) {
       // Where too few of its nodes stay, a system job proves itself on those that it moves to.
@@ -33,21 +23,20 @@ extension GroupRun {
       let isCanary = !goal.hasTarget(member) && canaries > (hadCanary ? 0 : ledger[.outdated])
       if isCanary || goal.admits(member) && !goal.hasTarget(member) { canaries -= 1 }
 
-      if let request = request(forHolderOf: member, isCanary: isCanary) { wanted.add(request, for: member) }
+      if let request = request(forHolderOf: member, isCanary: isCanary) { order.requests.append(request) }
     }
 
     // The instances of a batch job are made as they are placed.
     if goal.job.type == .batch, ledger[.instance] < goal.count, !exchange(&hasTriedNewWork, with: true) {
       let free = freeIndexes(goal.count - ledger[.instance])
       let isListed = goal.job.isAllAtOnce || goal.group.keepsData || !goal.group.volumes.isEmpty
-      wanted.order.backlog = isListed ? 0..<0 : free.rest.dropFirst()
+      order.backlog = isListed ? 0..<0 : free.rest.dropFirst()
 
-      for index in free.gaps + free.rest.dropLast(wanted.order.backlog.count) {
-        let member = newMember(at: Instance.Place(index: index))
-        wanted.add(request(for: member, running: goal.spec), for: member)
+      for index in free.gaps + free.rest.dropLast(order.backlog.count) {
+        order.requests.append(request(for: member(orNewAt: Instance.Place(index: index)), running: goal.spec))
       }
     }
-    return wanted
+    return order
   }
 
   func request(for member: Member, running spec: Shared<Job>) -> PlacementRequest {
@@ -58,7 +47,7 @@ extension GroupRun {
     let hasTarget = spec.value.version == goal.target
     request.isDeployed = hasTarget && goal.progress != nil
     request.isCanary = member.place.isCanary || hasTarget && goal.gate == .canaries && goal.isOnEveryNode
-    request.disconnected = member.away.filter(\.isLive).compactMap(\.stored)
+    request.ignoredCopies = member.away.filter(\.isLive).compactMap(\.stored)
     return request
   }
 
@@ -103,12 +92,11 @@ extension GroupRun {
     return request
   }
 
-  func take(_ answer: PlacementAnswer, for wanted: Wanted) {
+  func take(_ answer: PlacementAnswer, for order: PlacementOrder) {
     placedHolders += answer.placed.count
-    var open = wanted.members
     let isOutage = ledger[.serving] == 0
-    for (place, id, node) in answer.placed {
-      var (member, request) = open.removeValue(forKey: place) ?? backlogged(at: place)
+    for (request, holder) in answer.placed {
+      var member = self.member(orNewAt: request.place)
       let isNewVersion = member.holder?.version != request.job.value.version
       if let tracker = request.rescheduleTracker, request.previous?.value.isSuspended != true {
         member.record.failures = tracker.events
@@ -120,33 +108,26 @@ extension GroupRun {
       if isNewVersion, isOutage, member.record.standing == .fallen { member.record.standing = .owed }
       member.record.ticket = isNewVersion && goal.isLongRunning ? Instance.Ticket(.update, .trial) : nil
       member.record.isUnplaced = false
-      seat(Copy(placed: id, on: node, for: request), in: &member, stopsHolder: request.stopReason != nil)
+      seat(holder, in: &member, stopsHolder: request.stopReason != nil)
       write(member)
     }
 
-    for request in wanted.order.requests {
+    let open = Set(order.requests.map(\.place)).subtracting(answer.placed.map(\.request.place))
+    for request in order.requests {
       if request.isCanary, !goal.isOnEveryNode, request.previous == nil {
         updates.canary += 1
       } else if request.previous == nil || !request.inherits {
-        updates.place += goal.isOnEveryNode && open[request.place] != nil ? 0 : 1
+        updates.place += goal.isOnEveryNode && open.contains(request.place) ? 0 : 1
       }
       if request.stopReason == .rescheduled { updates.rescheduleNow += 1 }
     }
-    updates.place += UInt64(wanted.order.backlog.count)
+    updates.place += UInt64(order.backlog.count)
 
-    for (place, failed) in open.sorted(by: { $0.key < $1.key }) {
-      unplaceable[.missing, default: []].insert(place)
-      guard goal.isLongRunning, instances[place]?.value.isRetired == false else { continue }
-
-      var member = failed.member
+    unplaceable[.missing, default: []].formUnion(open)
+    for var member in open.sorted().compactMap(member) where goal.isLongRunning && !member.record.isRetired {
       member.record.isUnplaced = true
-      if answer.ruledOut.contains(place) { retire(member, .nodeNoLongerEligible) } else { write(member) }
+      if answer.ruledOut.contains(member.place) { retire(member, .nodeNoLongerEligible) } else { write(member) }
     }
-  }
-
-  private func backlogged(at place: Instance.Place) -> (member: Member, request: PlacementRequest) {
-    let member = newMember(at: place)
-    return (member, request(for: member, running: goal.spec))
   }
 
   /// Makes a new allocation the holder.

@@ -10,29 +10,29 @@ extension GroupRun {
   // MARK: Row 13
 
   /// Gives tickets until the budget refuses. A drain goes first, because it has a deadline.
-  /// - Returns: whether anything has changed.
-  func grantTickets() -> Bool {
-    let before = steps
+  func grantTickets() {
     withdrawRebalancing()
     for wish in [Mark.asksMove, .asksUpdate] { placeSuccessors(for: wish) }
     forEachPermitted(.asksValue) { grantValue(to: $0) }
     removeExcluded()
-    return steps != before
   }
 
   private func limit(of wish: Mark, for member: Member) -> Int {
-    guard wish == .asksMove else { return goal.strategy.map { $0.maxParallel ?? 1 } ?? .max }
+    guard wish == .asksMove else { return goal.parallelUpdates }
     return member.holder?.request.maxParallel ?? goal.group.parallelMoves
   }
 
   func permits(_ wish: Mark, for member: Member) -> Bool {
     let isMove = wish == .asksMove
     var overlaps = false
-    if isMove, let holder = member.holder, let allocation = holder.stored?.value, planner.prepares(for: allocation) {
-      overlaps = goal.allowsOverlap(of: holder, withVersion: goal.version(for: member).spec.value.version ?? 0)
+    if isMove, let holder = member.holder, prepares(holder) {
+      overlaps = goal.allowsOverlap(of: holder, withVersion: goal.nextVersion(of: member))
     }
     return ledger.permitsTicket(for: member, limit: limit(of: wish, for: member), isMove: isMove, overlaps: overlaps)
   }
+
+  /// Whether a holder is worth keeping until a standby is prepared.
+  func prepares(_ holder: Copy) -> Bool { holder.stored.map { planner.prepares(for: $0.value) } ?? false }
 
   /// Whether the rollout lets another instance begin its update, the budget aside.
   private func admitsUpdate(of member: Member) -> Bool {
@@ -68,12 +68,11 @@ extension GroupRun {
   private func placeSuccessors(for wish: Mark) {
     // Another node of a system job may have room. Another instance of a service would meet the same nodes.
     while goal.isOnEveryNode || unplaceable[wish] == nil {
-      var wanted = Wanted(order: PlacementOrder(group: name))
+      var order = PlacementOrder(group: name)
       var askers: [Instance.Place: Member] = [:]
       forEachPermitted(wish) { asker in
         var member = asker
         if wish == .asksUpdate, shrink(&member) { return write(member) }
-        if member.successor != nil { dropSuccessor(of: &member, hasFailed: false) }
 
         // The ticket counts from now on, and is given back if no node is found.
         askers[member.place] = member
@@ -81,33 +80,37 @@ extension GroupRun {
         if !goal.hasTarget(member), request.isCanary { pendingCanaries += 1 }
         member.record.ticket = Instance.Ticket(request.isUpdate ? .update : .move, .preparing)
         write(member)
-        wanted.add(request, for: member)
+        order.requests.append(request)
       }
       pendingCanaries = 0
       guard !askers.isEmpty else { return }
 
-      let answer = planner.place([wanted.order], mayReplace: true)[0]
-      for (place, id, node) in answer.placed {
-        guard let (member, request) = wanted.members[place], askers.removeValue(forKey: place) != nil else { continue }
-        begin(Copy(placed: id, on: node, for: request), in: member, request)
+      let answer = planner.place([order], mayReplace: true)[0]
+      for (request, successor) in answer.placed {
+        askers[request.place] = nil
+        if let member = member(at: request.place) { begin(successor, in: member, request) }
       }
       guard !askers.isEmpty else { return }
 
       unplaceable[wish, default: []].formUnion(askers.keys)
       let failed = askers.values.sorted { $0.place < $1.place }
       for member in failed { write(member) }
-      for member in failed { if wish == .asksMove { moveWithoutNode(member) } else { noteUnplacedUpdate(of: member) } }
+      for member in failed where wish == .asksMove { moveWithoutNode(member) }
+
+      let hasTried = failed.contains { limitsTries(of: $0) && !$0.record.failedTries.isEmpty }
+      if wish == .asksUpdate, hasTried { failure = .preparation }
     }
   }
 
   private func request(forSuccessorOf member: Member, isUpdate: Bool) -> PlacementRequest {
     var request = request(for: member, running: isUpdate ? goal.spec : goal.version(for: member).spec)
     request.isUpdate = isUpdate
-    guard let holder = member.liveHolder, let allocation = holder.stored?.value else { return request }
+    guard let holder = member.liveHolder else { return request }
 
     request.previous = holder.stored
     request.inherits = true
-    request.isStandby = planner.prepares(for: allocation)
+    request.ignoredCopies += [member.successor?.stored].compactMap(\.self)
+    request.isStandby = prepares(holder)
     if !request.isStandby { request.stopReason = isUpdate ? .updated : .migrating }
     if let target = holder.request.targetNodeID, !isUpdate {
       request.allowedNodes = [target]
@@ -128,7 +131,9 @@ extension GroupRun {
 
   private func begin(_ successor: Copy, in ticketed: Member, _ request: PlacementRequest) {
     var member = ticketed
-    steps += 1
+    // A standby that is ahead of moving volumes gives way only now. Otherwise it would be placed again and again.
+    dismiss(member.successor.take(), of: &member, .standbyCancelled)
+
     if request.isUpdate {
       hasBegunStep = true
       if limitsTries(of: member), member.record.failedTries.contains(successor.node) { failure = .preparation }
@@ -181,24 +186,16 @@ extension GroupRun {
     return !isBound && member.record.failedTries.count < Self.mostTries && goal.progress?.progressDeadline != .zero
   }
 
-  private func noteUnplacedUpdate(of member: Member) {
-    if limitsTries(of: member), !member.record.failedTries.isEmpty { failure = .preparation }
-  }
-
   /// A move that finds no node stops its holder all the same, as in Nomad, so that a node can be emptied in a full cluster.
   private func moveWithoutNode(_ asker: Member) {
     var member = asker
-    guard let holder = member.holder, let allocation = holder.stored?.value else { return }
+    guard let holder = member.holder else { return }
 
     // A drain that has had a node for it, or that must fail no request, waits for one until its deadline.
     let mustOverlap = goal.group.migrate?.overlap == true && goal.allowsOverlap(of: holder, withVersion: holder.version)
-    let waits =
-      holder.isDraining && planner.prepares(for: allocation) && (mustOverlap || !member.record.failedTries.isEmpty)
-    let isPermitted =
-      !member.mayServe
-      || ledger.permitsStop(
-        of: member.place, limit: limit(of: .asksMove, for: member), isMove: true, countsTickets: true,
-        mayFindNoNode: true)
+    let waits = holder.isDraining && prepares(holder) && (mustOverlap || !member.record.failedTries.isEmpty)
+    let limit = limit(of: .asksMove, for: member)
+    let isPermitted = ledger.permitsTicket(for: member, limit: limit, isMove: true, mayFindNoNode: true)
     let hasToLeave = holder.request.targetNodeID == nil && (!goal.isOnEveryNode || member.fit != .open)
 
     if hasToLeave, isPermitted, !waits {
@@ -207,7 +204,6 @@ extension GroupRun {
       stopHolder(of: &member, .migrating)
       member.record.isUnplaced = true
       unplaceable[.missing, default: []].insert(member.place)
-      steps += 1
     } else if holder.isDraining, holder.request.targetNodeID == nil {
       markMoving(&member)
     } else {
@@ -221,11 +217,9 @@ extension GroupRun {
   /// A rebalancing has no deadline, so it ends at the group's first failure. It would otherwise go on some later day.
   private func withdrawRebalancing() {
     guard hasFailedRebalancing || ledger[.failing] > 0 else { return }
-    for var member in (ledger.places(.asksMove) + ledger.places(.prepared)).compactMap(member) {
-      guard member.holder?.request.targetNodeID != nil else { continue }
+    for var member in members(.asksMove) + members(.prepared) where member.holder?.request.targetNodeID != nil {
       cancelMove(of: &member)
       write(member)
-      steps += 1
     }
   }
 
@@ -240,14 +234,13 @@ extension GroupRun {
     if goal.progress != nil { shrunk.record.ticket = Instance.Ticket(.update, .trial) }
     shrunk.holder?.isNew = true
     member = shrunk
-    steps += 1
     return true
   }
 
   private func grantValue(to asker: Member) {
     var member = asker
     guard let allocation = member.holder?.stored?.value else { return }
-    if member.successor != nil { dropSuccessor(of: &member, hasFailed: false) }
+    if member.successor != nil { dropSuccessor(of: &member) }
 
     let counts = noteSwitch(of: &member)
     tell(member.holder, .turn(allocation.order(.take)))
@@ -256,7 +249,6 @@ extension GroupRun {
     member.holder?.isNew = true
     member.record.ticket = Instance.Ticket(.value, .trial, counts: counts)
     write(member)
-    steps += 1
   }
 
   /// A node that the target excludes gets no standby that would show the target to work. So its allocation stops only once the
@@ -265,17 +257,13 @@ extension GroupRun {
     guard ledger[.rejected] == 0 else { return }
     forEachPermitted(.asksRemoval) { member in
       // A retired instance no longer uses the budget, so its stop is awaited here.
-      guard let allocation = member.holder?.stored, ledger[.stopping] < limit(of: .asksRemoval, for: member) else {
-        return
-      }
+      guard let allocation = member.holder?.stored, ledger[.stopping] < goal.parallelUpdates else { return }
 
       let hasNotBegun = ledger[.begun] == 0 && ledger[.stopping] == 0
       let staysElsewhere = ledger[.open] > 0
       let isInTheWay = hasNotBegun && planner.isInTheWay(allocation, of: goal.group, staysElsewhere: staysElsewhere)
       guard ledger[.healthy] > 0 || isInTheWay || !member.mayServe && staysElsewhere else { return }
-
       retire(member, .nodeNoLongerEligible)
-      steps += 1
     }
   }
 
@@ -283,12 +271,10 @@ extension GroupRun {
 
   /// - Parameter isStepPrepared: whether no standby of the deployment is still downloading. Those of one step take over
   ///   together, so that a mistake in any group stops nothing.
-  /// - Returns: whether anything has changed.
-  func switchToPrepared(isStepPrepared: Bool) -> Bool {
-    let before = steps
+  func switchToPrepared(isStepPrepared: Bool) {
     refused[.prepared] = nil
 
-    for var member in ledger.places(.prepared).compactMap(member) where !surplus.contains(member.place) {
+    for var member in members(.prepared) where !surplus.contains(member.place) {
       guard let cause = member.record.ticket?.cause, cause == .move || isStepPrepared,
         let holder = member.holder, let old = holder.stored?.value,
         var successor = member.successor, let standby = successor.stored?.value
@@ -305,22 +291,20 @@ extension GroupRun {
         member.record.ticket?.phase = .overlapping
       } else if holder.request.targetNodeID != nil, cause == .move, goal.count <= 1 {
         // A better node is not worth an outage.
-        dropSuccessor(of: &member, hasFailed: false)
+        dropSuccessor(of: &member)
         cancelMove(of: &member)
       } else if !permitsSwitch(of: member) {
         if refused[.prepared] == nil { refused[.prepared] = member.place }
         continue
       } else if !planner.mayRelease(standby, replacing: old) {
-        dropSuccessor(of: &member, hasFailed: false)
+        dropSuccessor(of: &member)
       } else {
         noteSwitch(of: &member)
         dismiss(member.holder.take(), of: &member, cause == .move ? .migrating : .updated, waitsForNode: true)
         handOver(in: &member)
       }
       write(member)
-      steps += 1
     }
-    return steps != before
   }
 
   func permitsSwitch(of member: Member) -> Bool {
@@ -334,15 +318,11 @@ extension GroupRun {
 
   /// Copying a volume can take hours. So its standby has no ticket, and any ticket displaces it.
   func placeVolumeStandbys() {
-    for var member in ledger.places(.asksVolumeStandby).compactMap(member) where member.record.ticket == nil {
+    for var member in members(.asksVolumeStandby) where member.record.ticket == nil {
       var request = request(for: member, running: goal.version(for: member).spec)
       request.previous = member.holder?.stored
-      request.inherits = true
-      request.isStandby = true
-
-      guard let (_, id, node) = planner.placeAheadOfVolumes(request, in: name).placed.first else { continue }
-      member.successor = Copy(placed: id, on: node, for: request)
-      write(member)
+      member.successor = planner.placeAheadOfVolumes(request, in: name)
+      if member.successor != nil { write(member) }
     }
   }
 }

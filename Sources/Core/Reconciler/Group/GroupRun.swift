@@ -8,12 +8,10 @@ final class GroupRun {
   private(set) var goal: Goal
   var rollout: GroupRollout
   private(set) var ledger: Ledger
-  /// The ledger's `copiesByNode` before the plan.
-  let copiesBefore: OrderedTable<Identifier, Int>
   private(set) var instances: OrderedTable<Instance.Place, Shared<Instance>>
   private let stored: JobRecords.Group
   /// The instances that the plan has touched. They know what it has told their allocations.
-  private var members: [Instance.Place: Member] = [:]
+  private var touched: [Instance.Place: Member] = [:]
   private var removed: Set<Instance.Place> = []
 
   /// The instances that a lower count removes once the update's first standbys are prepared. They ask for nothing.
@@ -40,9 +38,10 @@ final class GroupRun {
   /// How many moves that found no node were given up.
   var withdrawnRequests: Int = 0
 
-  /// How many rows have been taken. No instance needs more than a few, so a large number means that two rows undo each other.
-  var steps: Int = 0
-  var mostSteps: Int { 64 * (members.count + removed.count + 1) }
+  /// How often an instance has been written or removed.
+  private(set) var writes: Int = 0
+  /// No instance needs more than a few rows, so a large number means that two of them undo each other.
+  var isRestless: Bool { writes > 64 * (touched.count + removed.count + 1) }
 
   /// - Parameter ledger: the leader's, if it has one.
   init(_ stored: JobRecords.Group, _ goal: Goal, ledger: Ledger?, planner: any Planner) {
@@ -52,7 +51,6 @@ final class GroupRun {
     rollout = goal.rollout
     instances = stored.instances
     self.ledger = ledger.flatMap { $0.isValid(for: goal) ? $0 : nil } ?? Ledger(of: stored.instances, goal)
-    copiesBefore = self.ledger.copiesByNode
   }
 
   var name: String { goal.group.name }
@@ -63,51 +61,53 @@ final class GroupRun {
       goal.group, at: goal.position, of: goal.spec, rollout: rollout, deployment: deployment ?? goal.deployment,
       in: goal.world)
     guard !ledger.isValid(for: goal) else { return }
-    ledger = Ledger(of: instances, goal) { members[$0.place] ?? goal.member($0) }
+    ledger = Ledger(of: instances, goal) { touched[$0.place] ?? goal.member($0) }
   }
 
+  /// The instances that have a mark.
+  func members(_ mark: Mark) -> [Member] { ledger.places(mark).compactMap(member) }
+
   func member(at place: Instance.Place) -> Member? {
-    members[place] ?? instances[place].map { goal.member($0.value) }
+    touched[place] ?? instances[place].map { goal.member($0.value) }
   }
 
   var allMembers: [Member] { instances.compactMap { member(at: $0.key) } }
+  /// Those that make up the count.
+  var regularMembers: [Member] { allMembers.filter { !$0.place.isCanary && !$0.record.isRetired } }
 
-  /// The instance at a place that is to get one. It inherits the allocations that a retired instance still waits for.
-  func newMember(at place: Instance.Place) -> Member {
-    let retired = member(at: place)
-    assert(retired?.record.isRetired != false)
-    return Member(record: Instance(at: place), leaving: retired?.leaving ?? [])
+  /// A new instance inherits the allocations that a retired one still waits for.
+  func member(orNewAt place: Instance.Place) -> Member {
+    let present = member(at: place)
+    if let present, !present.record.isRetired { return present }
+    return Member(record: Instance(at: place), leaving: present?.leaving ?? [])
   }
 
   func write(_ member: Member) {
-    members[member.place] = member
-    if !removed.isEmpty { removed.remove(member.place) }
+    writes += 1
+    touched[member.place] = member
+    removed.remove(member.place)
     instances.set(member.place, Shared(member.stored))
     ledger.set(goal.summary(of: member), at: member.place)
   }
 
   func remove(_ place: Instance.Place) {
-    members[place] = nil
+    writes += 1
+    touched[place] = nil
     removed.insert(place)
     instances.remove(place)
     ledger.set(goal.summary(ofEmpty: place), at: place)
   }
 
-  var records: JobRecords.Group {
-    var records = stored
-    records.rollout = rollout
-    records.instances = instances
-    return records
-  }
-
   /// Nil if the plan changes none of the group's records.
-  var changes: RecordChanges.Group? {
+  /// - Parameter isWhole: whether to list those that stay as they are, too.
+  func changes(isWhole: Bool) -> RecordChanges.Group? {
     var changes = RecordChanges.Group(name)
-    if rollout != stored.rollout { changes.rollout = rollout }
-    changes.removed = removed.filter { stored.instances[$0] != nil }.sorted()
-    for place in members.keys.sorted() {
-      guard let record = instances[place]?.value, record != stored.instances[place]?.value else { continue }
-      changes.instances.append(record)
+    if isWhole || rollout != stored.rollout { changes.rollout = rollout }
+    changes.removed = removed.filter { !isWhole && stored.instances[$0] != nil }.sorted()
+
+    let places = isWhole ? instances.map(\.key) : touched.keys.sorted()
+    changes.instances = places.compactMap { instances[$0]?.value }.filter {
+      isWhole || $0 != stored.instances[$0.place]?.value
     }
     return changes == RecordChanges.Group(name) ? nil : changes
   }

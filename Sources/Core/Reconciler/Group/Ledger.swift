@@ -35,6 +35,8 @@ package enum Mark: UInt8, CaseIterable, Sendable {
   case instance
   /// An instance whose node takes work.
   case open
+  /// It has a copy that is to go on.
+  case live
   case serving, available
   /// Like `down`, by the `migrate` block's `health_check`, and by whether it serves at all.
   case downToMoves, notServing
@@ -67,7 +69,7 @@ struct Summary: Equatable, Sendable {
   var rank: Rank = .available
   var expiresAt: Timestamp = .zeroValue
   var wakesAt: Timestamp = .zeroValue
-  /// The nodes of its live copies.
+  /// The nodes of its live copies, unless the job runs on every node.
   var nodes: [Identifier] = []
 
   /// Instances of one rank get the same answer from the budget, except for the first rank.
@@ -78,6 +80,8 @@ struct Summary: Equatable, Sendable {
     /// A node that was down before says little about a canary.
     case lastResort
   }
+
+  init(_ marks: Mark...) { for mark in marks { self[mark] = true } }
 
   subscript(mark: Mark) -> Bool {
     get { bits & 1 << UInt64(mark.rawValue) != 0 }
@@ -124,7 +128,7 @@ package struct Ledger: Sendable {
   private var entries: OrderedTable<Entry, Bool> = .init()
   private var counts: [Int] = .init(repeating: 0, count: Mark.allCases.count)
   /// How many live copies the group has on each node.
-  package private(set) var copiesByNode: OrderedTable<Identifier, Int> = .init()
+  package private(set) var copiesByNode: [Identifier: Int] = [:]
 
   /// Reads the whole group.
   package init(of instances: OrderedTable<Instance.Place, Shared<Instance>>, _ goal: Goal) {
@@ -138,9 +142,7 @@ package struct Ledger: Sendable {
 
     guard goal.isOnEveryNode, goal.count > 0, !goal.rollout.isSealed else { return }
     for node in goal.world.openNodes(for: goal.group, of: goal.job) {
-      for index in 0..<goal.count where instances[Instance.Place(index: index, node: node)] == nil {
-        set(.vacancy, at: Instance.Place(index: index, node: node))
-      }
+      for place in goal.places(on: node) where instances[place] == nil { set(Summary(.vacant), at: place) }
     }
   }
 
@@ -158,9 +160,7 @@ package struct Ledger: Sendable {
     for mark in [Mark.expires, .wakes] {
       places.formUnion(list(mark).prefix { $0.order <= asOf.nanoseconds }.map(\.place))
     }
-    for node in goal.isOnEveryNode ? nodes : [] {
-      places.formUnion((0..<goal.count).map { Instance.Place(index: $0, node: node) })
-    }
+    if goal.isOnEveryNode { places.formUnion(nodes.flatMap(goal.places)) }
 
     for place in places {
       set(instances[place].map { goal.summary(of: goal.member($0.value)) } ?? goal.summary(ofEmpty: place), at: place)
@@ -175,12 +175,8 @@ package struct Ledger: Sendable {
     if let summary { count(summary, at: place, times: 1) }
     guard old?.nodes != summary?.nodes else { return }
 
-    for (nodes, change) in [(old?.nodes ?? [], -1), (summary?.nodes ?? [], 1)] {
-      for node in nodes {
-        let total = (copiesByNode[node] ?? 0) + change
-        if total == 0 { copiesByNode.remove(node) } else { copiesByNode.set(node, total) }
-      }
-    }
+    for node in old?.nodes ?? [] { copiesByNode.count(-1, for: node) }
+    for node in summary?.nodes ?? [] { copiesByNode.count(1, for: node) }
   }
 
   private mutating func count(_ summary: Summary, at place: Instance.Place, times: Int) {
@@ -235,5 +231,12 @@ package struct Ledger: Sendable {
     }
     return places.sorted().map { "\($0) is \(self[$0]), not \(other[$0])" }
   }
+}
 
+extension [Identifier: Int] {
+  /// Keeps only positive counts.
+  package mutating func count(_ amount: Int, for node: Identifier) {
+    let total = self[node, default: 0] + amount
+    self[node] = total > 0 ? total : nil
+  }
 }

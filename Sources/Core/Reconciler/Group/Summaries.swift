@@ -3,12 +3,6 @@ package import Model
 package import State
 
 extension Summary {
-  static let vacancy: Summary = {
-    var summary = Summary()
-    summary[.vacant] = true
-    return summary
-  }()
-
   fileprivate mutating func change(at time: Timestamp?, wakes: Bool) {
     guard let time else { return }
     if wakes {
@@ -25,13 +19,14 @@ extension Goal {
   /// Nil unless a place without a record is to get one.
   func summary(ofEmpty place: Instance.Place) -> Summary? {
     guard isOnEveryNode, place.index < count, !rollout.isSealed else { return nil }
-    return world.fit(of: place.node, for: group, of: job) == .open ? .vacancy : nil
+    return world.fit(of: place.node, for: group, of: job) == .open ? Summary(.vacant) : nil
   }
 
   func summary(of member: Member) -> Summary {
     var summary = member.record.isRetired ? summary(ofEmpty: member.place) ?? Summary() : Summary()
     for copy in member.copies {
-      if copy.isLive { summary.nodes.append(copy.node) } else if !copy.hasEnded { summary[.stopping] = true }
+      if !copy.hasEnded { summary[copy.isLive ? .live : .stopping] = true }
+      if copy.isLive, !isOnEveryNode { summary.nodes.append(copy.node) }
     }
     summary[.due] = row(for: member) != nil
     summary[.canary] = member.place.isCanary
@@ -148,7 +143,8 @@ extension Goal {
     }
     summary[.down] = !summary[.available]
     summary[.downToMoves] = holder?.isAvailableToMoves != true
-    summary[.notServing] = !summary[.serving]
+    // A holder on trial may serve only because its restart has yet to begin.
+    summary[.notServing] = !summary[.serving] || member.isOnTrial
     summary[.ticketWhileUp] = hasTicket && summary[.available]
   }
 

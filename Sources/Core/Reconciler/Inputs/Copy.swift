@@ -78,7 +78,7 @@ package struct Copy: Sendable {
     isLost = isStopped && allocation.clientStatus == .lost && allocation.endCause == .lost
   }
 
-  init(placed id: Identifier, on node: Identifier, for request: PlacementRequest) {
+  package init(placed id: Identifier, on node: Identifier, for request: PlacementRequest) {
     self.id = id
     self.node = node
     stored = nil
@@ -87,6 +87,7 @@ package struct Copy: Sendable {
     isNew = true
   }
 
+  var reasonOfLoss: StopReason { contactSince == nil ? .nodeGone : .nodeLost }
   var version: UInt64 { job.value.version ?? 0 }
   var hasEnded: Bool { condition == .ended }
   /// It has not ended, and is to go on.
@@ -118,6 +119,15 @@ package struct Copy: Sendable {
 
   func isOlder(than other: Copy) -> Bool {
     (stored?.value.createIndex ?? .max, id) < (other.stored?.value.createIndex ?? .max, other.id)
+  }
+
+  /// Why it stops when another copy of its instance stays.
+  func reasonToYield(to other: Copy?) -> StopReason { other.map(isOlder) == true ? .replacementKept : .originalKept }
+
+  /// The servers stop waiting for its node.
+  mutating func giveUp() {
+    condition = .ended
+    isLost = true
   }
 
   /// From now on it restarts, or has to prove itself anew.

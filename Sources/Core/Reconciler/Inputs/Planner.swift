@@ -10,7 +10,7 @@ package protocol Planner: AnyObject {
   func place(_ orders: [PlacementOrder], mayReplace: Bool) -> [PlacementAnswer]
 
   /// Places a standby on the node to which its predecessor's volumes are moving. The job lacks nothing if that fails.
-  func placeAheadOfVolumes(_ request: PlacementRequest, in group: String) -> PlacementAnswer
+  func placeAheadOfVolumes(_ request: PlacementRequest, in group: String) -> Copy?
 
   /// Whether a holder is worth keeping until a standby is prepared.
   func prepares(for holder: StoredAllocation) -> Bool
@@ -72,8 +72,8 @@ package struct PlacementRequest: Sendable {
   package var allowedNodes: Set<Identifier>?
   /// The job lacks nothing if no node is found.
   package var isOptional: Bool = false
-  /// The instance's disconnected copies. Only one copy stays in the end, so the distinct rules do not count them.
-  package var disconnected: [Shared<StoredAllocation>] = []
+  /// The instance's disconnected copies, and a standby that gives way. Only one copy stays in the end, so the distinct rules do not count them.
+  package var ignoredCopies: [Shared<StoredAllocation>] = []
 
   package init(at place: Instance.Place, of job: Shared<Job>, groupIndex: Int) {
     self.place = place
@@ -100,7 +100,7 @@ package struct PlacementOrder: Sendable {
 }
 
 package struct PlacementAnswer: Sendable {
-  package var placed: [(place: Instance.Place, id: Identifier, node: Identifier)] = []
+  package var placed: [(request: PlacementRequest, copy: Copy)] = []
   /// The nodes of a system job that are not just full: a distinct rule or a volume closes them.
   package var ruledOut: Set<Instance.Place> = []
 

@@ -88,7 +88,8 @@ extension StoredAllocation {
 
   /// It was stopped for a replacement, but its node may never have heard of that.
   package var holdsUpReplacement: Bool {
-    let isReplaced: Bool = stopReason?.isForReplacement == true || desiredStatus == .evict
+    let mayBeWantedAgain: Bool = stopReason == .countReduced && job.value.type == .service
+    let isReplaced: Bool = stopReason?.isForReplacement == true || desiredStatus == .evict || mayBeWantedAgain
     return !isClientTerminal && isReplaced && forbidsSecondCopy
   }
 

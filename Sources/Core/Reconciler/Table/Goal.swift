@@ -82,6 +82,11 @@ package final class Goal {
     return min(max(group.count ?? 1, 0), spec.value.type == .system ? 1 : .max)
   }
 
+  var parallelUpdates: Int { strategy.map { $0.maxParallel ?? 1 } ?? .max }
+
+  /// Of a job that runs on every node.
+  func places(on node: Identifier) -> [Instance.Place] { (0..<count).map { Instance.Place(index: $0, node: node) } }
+
   func member(_ record: Instance) -> Member {
     let isInDoubt = record.ticket != nil || record.standing != .sound
     func copy(_ id: Identifier) -> Copy? {
@@ -107,8 +112,7 @@ package final class Goal {
     guard isOnEveryNode else { return member.place.isCanary }
 
     // A node that a rollout has broken uses the budget, so no other node could have the canary.
-    let isBroken = member.record.standing == .owed && member.liveHolder?.isDown != false
-    return isBroken || hasTarget(member)
+    return member.isBroken || hasTarget(member)
   }
 
   func hasTarget(_ member: Member) -> Bool {
@@ -132,6 +136,8 @@ package final class Goal {
     return (isOnlyScaled(from: known.value) ? spec : known, false)
   }
 
+  func nextVersion(of member: Member) -> UInt64 { version(for: member).spec.value.version ?? 0 }
+
   /// Nil unless the version is kept, and has the group.
   func version(_ number: UInt64?) -> Shared<Job>? {
     number.flatMap(world.version).flatMap { position(in: $0.value) == nil ? nil : $0 }
@@ -153,6 +159,9 @@ package final class Goal {
 
   /// Whether the target has other tasks than the proven version.
   var isUnproven: Bool { version(rollout.proven).map { differ(job, from: $0.value) } ?? false }
+
+  /// Compared with the proven version. Unlike `isUnproven`, this includes what is updated in place.
+  var changesMoreThanCount: Bool { version(rollout.proven).map { !isOnlyScaled(from: $0.value) } ?? false }
 
   /// Whether the target changes nothing of this group but its count. It is then as good as the earlier version.
   private func isOnlyScaled(from earlier: Job) -> Bool {

@@ -22,6 +22,8 @@ struct Member {
   var liveHolder: Copy? { holder?.isLive == true ? holder : nil }
   var mayServe: Bool { liveHolder?.mayServe == true }
   var isOnTrial: Bool { record.ticket?.phase == .trial }
+  /// The servers have taken it down, and what followed has failed.
+  var isBroken: Bool { record.standing == .owed && liveHolder?.isDown != false }
   var hasNewCopy: Bool { holder?.isNew == true || successor?.isNew == true }
 
   var stored: Instance {

@@ -12,14 +12,10 @@ extension GroupRun {
 
   /// Takes rows until none applies to any instance.
   func settle() {
-    while let place = ledger.first(.due) {
+    while !isRestless, let place = ledger.first(.due) {
       guard var member = member(at: place), let row = goal.row(for: member) else {
-        assertionFailure("the ledger calls \(place) due, and no row applies")
-        return
+        return assertionFailure("the ledger calls \(place) due, and no row applies")
       }
-
-      steps += 1
-      guard steps <= mostSteps else { return }
       take(row, &member)
     }
   }
@@ -76,13 +72,10 @@ extension GroupRun {
     guard !copy.isStopped, !goal.isDone(copy) else { return }
 
     let isGivenUp = copy.isCutOff && !copy.hasEnded && !waitsForNode
-    let reason = !isGivenUp ? wanted : copy.contactSince == nil ? .nodeGone : .nodeLost
+    let reason = isGivenUp ? copy.reasonOfLoss : wanted
     tell(copy, .stop(reason))
     copy.isStopped = true
-    if isGivenUp {
-      copy.condition = .ended
-      copy.isLost = true
-    }
+    if isGivenUp { copy.giveUp() }
 
     if reason != .migrating, !copy.isStandby, !waitsForNode { updates.stop += 1 }
   }
@@ -107,8 +100,7 @@ extension GroupRun {
 
   /// Makes one copy the holder, and stops the holder so far.
   private func prefer(_ copy: Copy, in member: inout Member) {
-    let other = exchange(&member.holder, with: copy)
-    dismiss(other, of: &member, other?.isOlder(than: copy) == true ? .replacementKept : .originalKept)
+    if let other = exchange(&member.holder, with: copy) { dismiss(other, of: &member, other.reasonToYield(to: copy)) }
     member.record.ticket = nil
     member.record.isUnplaced = false
   }
@@ -119,8 +111,7 @@ extension GroupRun {
     func giveUp(_ copy: inout Copy) {
       guard goal.isGivenUp(copy) else { return }
       tell(copy, .giveUp)
-      copy.condition = .ended
-      copy.isLost = true
+      copy.giveUp()
     }
 
     if var holder = member.holder {
@@ -164,17 +155,21 @@ extension GroupRun {
   func retire(_ retired: Member, _ reason: StopReason) {
     var member = Member(record: Instance(at: retired.place), leaving: retired.leaving, fit: retired.fit)
     member.record.isRetired = true
-    for copy in [retired.successor, retired.holder] + retired.away { dismiss(copy, of: &member, reason) }
+    for copy in [retired.successor, retired.holder] + retired.away {
+      // A higher count must not start a second copy beside one whose node is only cut off.
+      let isAwaited =
+        reason == .countReduced && goal.job.type == .service && copy?.stored?.value.forbidsSecondCopy == true
+      dismiss(copy, of: &member, reason, waitsForNode: isAwaited && copy?.isCutOff == true && copy?.contactSince != nil)
+    }
 
     if member.leaving.isEmpty { remove(member.place) } else { write(member) }
   }
 
-  func dropSuccessor(of member: inout Member, hasFailed: Bool) {
+  func dropSuccessor(of member: inout Member, hasFailed: Bool = false) {
     let ticket = member.record.ticket.take()
     guard let successor = member.successor.take() else { return }
-    let isOriginal = member.holder.map(successor.isOlder) == true
-    dismiss(successor, of: &member, isOriginal ? .replacementKept : .originalKept)
-    let isWanted = successor.version == goal.version(for: member).spec.value.version
+    dismiss(successor, of: &member, successor.reasonToYield(to: member.holder))
+    let isWanted = successor.version == goal.nextVersion(of: member)
     guard hasFailed, isWanted, let ticket, ticket.cause != .return else { return }
 
     member.record.failedTries = member.record.failedTries.suffix(Self.mostFailedNodes - 1) + [successor.node]
@@ -217,13 +212,10 @@ extension GroupRun {
 
   private func succeed(_ member: inout Member) {
     guard let successor = member.successor else { return }
-    guard !successor.isStandby || mayTakeOver(successor, in: member) else {
-      return dropSuccessor(of: &member, hasFailed: false)
-    }
+    if successor.isStandby, !mayTakeOver(successor, in: member) { return dropSuccessor(of: &member) }
 
     if let holder = member.holder.take() {
-      let reason: StopReason = holder.isOlder(than: successor) ? .replacementKept : .originalKept
-      dismiss(holder, of: &member, successor.isStandby ? .rescheduled : reason)
+      dismiss(holder, of: &member, successor.isStandby ? .rescheduled : holder.reasonToYield(to: successor))
     }
     handOver(in: &member)
   }
@@ -289,7 +281,7 @@ extension GroupRun {
   private func reunite(_ member: inout Member) {
     guard let position = member.away.firstIndex(where: { $0.isLive && $0.isReachable }) else { return }
     let returned = member.away.remove(at: position)
-    if member.successor != nil { dropSuccessor(of: &member, hasFailed: false) }
+    if member.successor != nil { dropSuccessor(of: &member) }
     updates.reconnect += 1
 
     guard let holder = member.liveHolder else { return prefer(returned, in: &member) }
@@ -299,7 +291,9 @@ extension GroupRun {
       return prefer(returned, in: &member)
     }
 
-    var (kept, other) = goal.prefers(returned, to: holder) ? (returned, holder) : (holder, returned)
+    var kept = returned
+    var other = holder
+    if goal.prefers(holder, to: returned) { swap(&kept, &other) }
     if goal.isLongRunning, other.isAvailable && !kept.isAvailable || other.serves && !kept.serves, !other.isForcedToMove
     {
       swap(&kept, &other)
@@ -347,10 +341,8 @@ extension GroupRun {
   /// A new value may repair the instances that wait out a delay.
   private func retryFailures() {
     guard !exchange(&hasRetriedFailures, with: true) else { return }
-    for place in ledger.places(.waiting) {
-      guard let holder = member(at: place)?.holder, holder.hasFailed, holder.request.forceReschedule != true else {
-        continue
-      }
+    for holder in members(.waiting).compactMap(\.holder)
+    where holder.hasFailed && holder.request.forceReschedule != true {
       tell(holder, .retry)
     }
   }

@@ -95,8 +95,8 @@ extension Goal {
     if member.fit == .gone { return .nodeGone }
     guard member.fit == .excluded else { return nil }
 
-    // An earlier version leaves a node that the target excludes as a step of the rollout.
-    let awaitsRollout = strategy != nil && member.liveHolder.map { $0.version != target } == true
+    // An earlier version leaves a node that the target excludes as a step of the rollout, unless a rollout has broken it there.
+    let awaitsRollout = strategy != nil && member.liveHolder.map { $0.version != target } == true && !member.isBroken
     let isResult = !isLongRunning && member.holder?.hasEnded == true && member.holder?.isStopped == false
     return awaitsRollout || isResult ? nil : .nodeNoLongerEligible
   }
@@ -112,7 +112,7 @@ extension Goal {
 
     let mustLeave = successor.isStandby ? successor.request.migrate == true : successor.isForcedToMove
     if successor.isStopped || successor.isCutOff || successor.isDraining || mustLeave { return false }
-    let isOutdated = successor.isStandby && successor.version != version(for: member).spec.value.version
+    let isOutdated = successor.isStandby && successor.version != nextVersion(of: member)
 
     guard let ticket = member.record.ticket else {
       // It is ahead of moving volumes. If it fails, it stays until the move has been given up for it.
@@ -139,7 +139,7 @@ extension Goal {
     }
 
     switch verdict(onSilent: holder) {
-    case .lost: return .stopHolder(holder.contactSince == nil ? .nodeGone : .nodeLost)
+    case .lost: return .stopHolder(holder.reasonOfLoss)
     case .running: return nil
     case .unknown:
       guard holder.isUnknown else { return .markUnknown }

@@ -16,7 +16,7 @@ extension SchedulingRun {
     for request in orders.lazy.flatMap(\.requests) {
       // An allocation that moves does not count against its own replacement, unless it has to be kept apart from others.
       guard request.inherits, !request.isUpdate, let old = request.previous?.value, !old.isKeptApart else { continue }
-      present.remove(old, columns)
+      present.remove(old)
     }
 
     if job.isAllAtOnce {
@@ -222,7 +222,7 @@ extension SchedulingRun {
 
           // The distinct rules do not keep a replacement off its predecessor's node, so that node lacks something else.
           var others = present
-          if let incumbent { others.remove(incumbent.allocation, columns) }
+          if let incumbent { others.remove(incumbent.allocation) }
 
           // Counted anew: earlier placements of this plan may be what exhausts a node now.
           var fresh = GroupRanking(
@@ -258,7 +258,7 @@ extension SchedulingRun {
       }
       // The old allocation runs until its standby is ready, and for good if that fails: no other instance may take its place yet.
       let staysCounted: Bool = request.isStandby && requirement.keepsApart && incumbent?.slot != choice.slot
-      if request.isStandby, !staysCounted, let old = request.previous?.value { present.remove(old, columns) }
+      if request.isStandby, !staysCounted, let old = request.previous?.value { present.remove(old) }
 
       var placement = Placement()
       placement.id = identifiers.next(using: &random)
@@ -274,7 +274,7 @@ extension SchedulingRun {
   /// Where the instance that a request places is still counted: as its predecessor, or as an original that is disconnected.
   /// Only one copy stays in the end, so they do not count against it.
   private func slotsOfCopies(replacedBy request: PlacementRequest) -> [Int] {
-    var copies: [Shared<StoredAllocation>] = request.disconnected
+    var copies: [Shared<StoredAllocation>] = request.ignoredCopies
     if let previous = request.previous, !copies.contains(where: { $0 === previous }) { copies.append(previous) }
     return copies.filter { present.contains($0.value.id) }.compactMap { columns.slot(of: $0.value.nodeID) }
   }

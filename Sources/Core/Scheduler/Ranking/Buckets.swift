@@ -79,6 +79,13 @@ struct Buckets {
     }
   }
 
+  /// Counts allocations by node.
+  mutating func add(_ amounts: [Identifier: Int], areOfGroup: Bool, _ columns: NodeColumns) {
+    for (node, amount) in operands.isEmpty ? [:] : amounts {
+      if let slot = columns.slot(of: node) { add(amount, slot: slot, isOfGroup: areOfGroup, columns) }
+    }
+  }
+
   /// Counts an allocation of the group for `distinct_property` alone.
   mutating func addToProperties(_ amount: Int, slot: Int, _ columns: NodeColumns) {
     if properties.isEmpty { return }

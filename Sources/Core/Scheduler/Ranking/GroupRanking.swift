@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Reconciler
 import State
 
 /// Finds the best node for one placement of a group after the other.
@@ -22,10 +23,12 @@ struct GroupRanking {
   private var sums: [Double] = []
   private var partCounts: [Int8] = []
   private var candidateOfSlot: [Int32]
-  /// The group's allocations by slot, for anti-affinity.
-  private var collisions: [Int: Int] = [:]
-  /// By slot, the allocations that `distinct_hosts` keeps apart.
-  private var occupancy: [Int: Int] = [:]
+  /// By slot.
+  private let ids: [Identifier]
+  /// The group's allocations by node, for anti-affinity.
+  private var collisions: [Identifier: Int]
+  /// By node, the allocations that `distinct_hosts` keeps apart.
+  private var occupancy: [Identifier: Int]
   private var penalised: Set<Int> = []
   private let seed: UInt64
   /// The nodes in the job's datacenters and pool that take allocations, in ascending order.
@@ -39,15 +42,15 @@ struct GroupRanking {
   private let weighsDevices: Bool
   private let hasCores: Bool
 
-  /// Allocations of the job on one node, as the ranking counts them.
-  struct Occupant {
-    let slot: Int
-    let isOfGroup: Bool
-    var count: Int = 1
+  /// How many allocations of the job each node has. They are taken over without a look, so a large job costs no more.
+  struct Occupants {
+    let ofGroup: [Identifier: Int]
+    /// One for each of the job's other groups.
+    let ofOthers: [[Identifier: Int]]
   }
 
   init(
-    _ requirement: GroupRequirement, candidates chosen: [Int32], occupants: [Occupant], use: NodeUse,
+    _ requirement: GroupRequirement, candidates chosen: [Int32], occupants: Occupants, use: NodeUse,
     usesSpreadAlgorithm: Bool, seed: UInt64, placements: Int
   ) {
     let columns = use.columns
@@ -66,20 +69,15 @@ struct GroupRanking {
     heaps = CandidateHeaps(candidates: 0, buckets: 0)
     candidateOfSlot = []
     counts = FilterCounts()
-    for occupant in occupants {
-      if occupant.isOfGroup { collisions[occupant.slot, default: 0] += occupant.count }
-      if counted(occupant) { occupancy[occupant.slot, default: 0] += occupant.count }
-      buckets.add(occupant.count, slot: occupant.slot, isOfGroup: occupant.isOfGroup, columns)
+    ids = columns.ids
+    collisions = occupants.ofGroup
+    occupancy = requirement.distinctHosts == nil ? [:] : occupants.ofGroup
+    for others in occupants.ofOthers {
+      if requirement.distinctHosts == .job { occupancy.merge(others, uniquingKeysWith: +) }
+      buckets.add(others, areOfGroup: false, columns)
     }
+    buckets.add(occupants.ofGroup, areOfGroup: true, columns)
     build(chosen, use)
-  }
-
-  private func counted(_ occupant: Occupant) -> Bool {
-    switch requirement.distinctHosts {
-    case .job?: true
-    case .group?: occupant.isOfGroup
-    case nil: false
-    }
   }
 
   // MARK: The first pass over all nodes
@@ -141,7 +139,7 @@ struct GroupRanking {
         }
       }
       var closed: String?
-      if hasOccupants, occupancy[slot] != nil {
+      if hasOccupants, occupancy[ids[slot]] != nil {
         closed = "distinct_hosts"
       } else if mayBeClosed {
         closed = buckets.obstacle(bucket)
@@ -208,7 +206,7 @@ struct GroupRanking {
     for candidate in slots.indices {
       let slot = Int(slots[candidate])
       places[slot] = Int32(candidate)
-      if hasOccupants, occupancy[slot] != nil { continue }
+      if hasOccupants, occupancy[ids[slot]] != nil { continue }
       if isPlain {
         let free = frees[candidate]
         let cpu = powers.tenTo(free: free.cpu - ask.cpu, of: cpuTotal[slot])
@@ -216,7 +214,7 @@ struct GroupRanking {
         sums[candidate] = FitScore.share(cpu: cpu, memory: memory, usesSpread: usesSpread)
         partCounts[candidate] = 1
       } else {
-        let score = ownScore(slot, free: frees[candidate], collisions: collisions[slot] ?? 0, use)
+        let score = ownScore(slot, free: frees[candidate], collisions: collisions[ids[slot]] ?? 0, use)
         sums[candidate] = score.sum
         partCounts[candidate] = Int8(score.parts)
       }
@@ -265,7 +263,7 @@ struct GroupRanking {
   }
 
   private mutating func ownScore(_ slot: Int, _ use: NodeUse) -> OwnScore {
-    ownScore(slot, free: use.free(slot), collisions: collisions.isEmpty ? 0 : collisions[slot] ?? 0, use)
+    ownScore(slot, free: use.free(slot), collisions: collisions.isEmpty ? 0 : collisions[ids[slot]] ?? 0, use)
   }
 
   private mutating func ownScore(_ slot: Int, free: NodeUse.Free, collisions: Int, _ use: NodeUse) -> OwnScore {
@@ -294,11 +292,11 @@ struct GroupRanking {
     guard candidateOfSlot[slot] >= 0 else { return }
     let candidate = Int(candidateOfSlot[slot])
     let free = use.free(slot)
-    guard free.lacking(demand(slot, use.columns)) == nil, occupancy[slot] == nil, hasNamedThings(slot, use) else {
+    guard free.lacking(demand(slot, use.columns)) == nil, occupancy[ids[slot]] == nil, hasNamedThings(slot, use) else {
       remove(candidate)
       return
     }
-    let score = ownScore(slot, free: free, collisions: collisions[slot] ?? 0, use)
+    let score = ownScore(slot, free: free, collisions: collisions[ids[slot]] ?? 0, use)
     sums[candidate] = score.sum
     partCounts[candidate] = Int8(score.parts)
     if !isOrdered { return }
@@ -322,7 +320,7 @@ struct GroupRanking {
   /// allocation that is replaced.
   func isOpen(_ slot: Int, replacing incumbent: Incumbent?, _ columns: NodeColumns) -> Bool {
     let leaves = incumbent.map { $0.isCounted && $0.slot == slot } ?? false
-    if (occupancy[slot] ?? 0) > (leaves && requirement.distinctHosts != nil ? 1 : 0) { return false }
+    if (occupancy[ids[slot]] ?? 0) > (leaves && requirement.distinctHosts != nil ? 1 : 0) { return false }
     var buckets = buckets
     let bucket = buckets.number(slot: slot, columns)
     return buckets.obstacle(bucket) == nil
@@ -351,7 +349,7 @@ struct GroupRanking {
   }
 
   /// The group's allocations on a node.
-  func allocationsOfGroup(on slot: Int) -> Int { collisions[slot] ?? 0 }
+  func allocationsOfGroup(on slot: Int) -> Int { collisions[ids[slot]] ?? 0 }
 
   /// The nodes that suit, with and without room.
   var suitableSlots: [Int32] { (slots + fullSlots).sorted() }
@@ -495,7 +493,7 @@ struct GroupRanking {
     guard suits(slot, columns), let node = columns.nodes[slot] else { return nil }
     let (demand, free) = requirement.fit(on: slot, replacing: incumbent.allocation, use)
     if free.lacking(demand) != nil { return nil }
-    if (occupancy[slot] ?? 0) > (incumbent.isCounted && requirement.distinctHosts != nil ? 1 : 0) { return nil }
+    if (occupancy[ids[slot]] ?? 0) > (incumbent.isCounted && requirement.distinctHosts != nil ? 1 : 0) { return nil }
     var holdings = use.holdings(slot)
     holdings.give(incumbent.allocation)
     guard
@@ -511,7 +509,7 @@ struct GroupRanking {
     buckets.addToSpreads(counted, slot: slot, columns)
     buckets.refresh()
     if part.isNaN { return nil }
-    let others = max((collisions[slot] ?? 0) - counted, 0)
+    let others = max((collisions[ids[slot]] ?? 0) - counted, 0)
     let own = ownScore(slot, free: free, collisions: others, use)
     return Choice(
       slot: slot, score: CandidateHeaps.mean(sum: own.sum, parts: own.parts, shared: part), demand: demand,
@@ -527,21 +525,17 @@ struct GroupRanking {
 
   /// Accounts for a choice that the plan has taken; `use` has it already.
   mutating func placed(_ choice: Choice, replacing incumbent: Incumbent?, use: NodeUse) {
-    change(1, slot: choice.slot, isOfGroup: true, use)
-    if let incumbent, incumbent.isCounted { change(-1, slot: incumbent.slot, isOfGroup: true, use) }
+    change(1, slot: choice.slot, use)
+    if let incumbent, incumbent.isCounted { change(-1, slot: incumbent.slot, use) }
     buckets.refresh()
     rescore(choice.slot, use)
     if let incumbent, incumbent.slot != choice.slot { rescore(incumbent.slot, use) }
   }
 
-  private mutating func change(_ amount: Int, slot: Int, isOfGroup: Bool, _ use: NodeUse) {
-    func adjust(_ counts: inout [Int: Int]) {
-      let new = (counts[slot] ?? 0) + amount
-      counts[slot] = new > 0 ? new : nil
-    }
-    if isOfGroup { adjust(&collisions) }
-    if counted(Occupant(slot: slot, isOfGroup: isOfGroup)) { adjust(&occupancy) }
-    buckets.add(amount, slot: slot, isOfGroup: isOfGroup, use.columns)
+  private mutating func change(_ amount: Int, slot: Int, _ use: NodeUse) {
+    collisions.count(amount, for: ids[slot])
+    if requirement.distinctHosts != nil { occupancy.count(amount, for: ids[slot]) }
+    buckets.add(amount, slot: slot, isOfGroup: true, use.columns)
   }
 
   // MARK: Explaining
@@ -583,7 +577,7 @@ struct GroupRanking {
   mutating func explanation(
     of slot: Int, free: NodeUse.Free, sacrifice: PreemptionCost, _ columns: NodeColumns
   ) -> NodeScoreMeta {
-    let own = scoreWithoutGPUs(slot, free: free, collisions: collisions[slot] ?? 0, columns)
+    let own = scoreWithoutGPUs(slot, free: free, collisions: collisions[ids[slot]] ?? 0, columns)
     var meta = own.shown(of: columns.ids[slot], final: sacrifice.score)
     meta.scores["preemption"] = sacrifice.score
     return meta

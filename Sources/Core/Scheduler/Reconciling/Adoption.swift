@@ -72,10 +72,7 @@ private struct GroupAdoption {
       instance(at: place(of: $0[0]), $0, records.rollout)
     }
     for allocation in foreign {
-      let place = place(of: allocation)
-      var retired = Instance(at: place)
-      retired.isRetired = true
-      instances[place, default: retired].leaving.append(allocation.id)
+      instances[place(of: allocation), default: retired(at: place(of: allocation), [])].leaving.append(allocation.id)
     }
     if job.type == .service { fitToCount(&instances) }
 
@@ -127,13 +124,7 @@ private struct GroupAdoption {
 
     var missing = count - regular.count(where: isLive)
     for instance in regular.sorted(by: { $0.place < $1.place }) where !isLive(instance) {
-      if missing <= 0 {
-        instances[instance.place] = Instance(at: instance.place)
-        instances[instance.place]?.isRetired = true
-        instances[instance.place]?.leaving = instance.allocations.filter {
-          state.allocation($0)?.value.isClientTerminal == false
-        }
-      }
+      if missing <= 0 { instances[instance.place] = retired(at: instance.place, instance.allocations) }
       missing -= 1
     }
 
@@ -142,12 +133,18 @@ private struct GroupAdoption {
       $0.status != .failed && $0.status != .paused && $0.taskGroups[name]?.awaitsPromotion != true
     }
     guard isOpen == false, target == job.version else { return }
-    let places = (0...).lazy.map { Instance.Place(index: $0) }.filter { [instances] in instances[$0]?.isRetired != false
-    }
-    for place in places.prefix(max(missing, 0)) { instances[place, default: Instance(at: place)].isRetired = false }
+    let free = (0..<count).map { Instance.Place(index: $0) }.filter { instances[$0]?.isRetired != false }
+    for place in free.prefix(max(missing, 0)) { instances[place, default: Instance(at: place)].isRetired = false }
   }
 
   // MARK: An instance
+
+  private func retired(at place: Instance.Place, _ copies: [Identifier]) -> Instance {
+    var instance = Instance(at: place)
+    instance.isRetired = true
+    instance.leaving = copies.filter { state.allocation($0)?.value.isClientTerminal == false }
+    return instance
+  }
 
   /// - Parameter copies: the newest first.
   private func instance(at place: Instance.Place, _ copies: [StoredAllocation], _ rollout: GroupRollout) -> Instance {
@@ -158,10 +155,8 @@ private struct GroupAdoption {
     var holder = done ?? (job.gang == true ? nil : live.first) ?? started.first
 
     let endings: [StopReason?] = [.jobStopped, .groupRemoved, .countReduced, .canarySuperseded, .nodeNoLongerEligible]
-    if done == nil, endings.contains(holder?.stopReason) || place.isCanary && holder?.version != target && live.isEmpty
-    {
-      holder = nil
-    }
+    let isOldCanary = place.isCanary && holder?.version != target && live.isEmpty
+    if done == nil, endings.contains(holder?.stopReason) || isOldCanary { holder = nil }
 
     // The source of a move serves until its replacement is available.
     if live.count > 1, done == nil, live[1].desiredTransition.prepare == true, live[1].contact(in: state) == .heard {
@@ -170,11 +165,7 @@ private struct GroupAdoption {
       holder = live[0]
     }
 
-    guard let holder else {
-      instance.isRetired = true
-      instance.leaving = copies.filter { !$0.isClientTerminal }.map(\.id)
-      return instance
-    }
+    guard let holder else { return retired(at: place, copies.map(\.id)) }
     instance.holder = holder.id
 
     let standbys = copies.filter { $0.isStandby && $0.previousAllocation == holder.id }

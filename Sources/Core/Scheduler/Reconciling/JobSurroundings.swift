@@ -137,11 +137,11 @@ final class JobSurroundings: Surroundings {
       copy.condition = availability.isAvailable && !isInDoubt ? .available : .serving
     } else if availability.mayServe {
       // A check without a result, as after a restart of the agent.
-      copy.condition = verdict == true ? .serving : .starting
+      copy.condition = verdict == true && !isInTurn ? .serving : .starting
     } else if isInTurn || allocation.condition.isVerifying {
       copy.condition = .starting
     } else {
-      let failsAt = failureTime(of: allocation, in: group)
+      let failsAt = failureTime(of: allocation, in: group, heardSince: copy.contactSince ?? now)
       copy.condition = failsAt.map { $0 <= now } == true ? .failing : .starting
       if copy.condition == .starting { copy.changesAt = failsAt }
     }
@@ -162,7 +162,7 @@ final class JobSurroundings: Surroundings {
   }
 
   /// From when an allocation that does not serve counts as failing; nil if only a report can say so.
-  private func failureTime(of allocation: StoredAllocation, in group: TaskGroup) -> Timestamp? {
+  private func failureTime(of allocation: StoredAllocation, in group: TaskGroup, heardSince: Timestamp) -> Timestamp? {
     let verdict = allocation.deploymentStatus?.healthy
     if verdict == false || allocation.isBrokenByTemplate { return now }
 
@@ -175,7 +175,8 @@ final class JobSurroundings: Surroundings {
     case .check, .replacesFailing:
       if isAwaited { return nil }
       return allocation.hasVerdictOnItsRun ? now : max(allocation.latestStart, allocation.createTime) + deadline
-    default: return isAwaited ? nil : allocation.modifyTime + deadline
+    // A node that is back has had no chance to report before.
+    default: return isAwaited ? nil : max(allocation.modifyTime, heardSince) + deadline
     }
   }
 }

@@ -9,6 +9,8 @@ struct Ledgers: Sendable {
   private struct Entry: Sendable {
     /// `JobRecords.since`.
     let since: UInt64
+    /// The log index of the state that `ledgers` describe.
+    let index: UInt64
     var ledgers: [String: Ledger] = [:]
     var places: [String: Set<Instance.Place>] = [:]
     var nodes: Set<Identifier> = []
@@ -35,7 +37,7 @@ struct Ledgers: Sendable {
     let known = byJob.remove(key).flatMap { $0.since == records.since ? $0 : nil }
     let world = JobSurroundings(of: key, state, columns: cluster.state.columns, now: cluster.now)
     let deployment = state.currentDeployment(ofJob: key)
-    var entry = Entry(since: records.since)
+    var entry = Entry(since: records.since, index: state.index)
 
     for (position, group) in job.spec.value.taskGroups.enumerated() {
       guard let own = records.groups[group.name], own.rollout.target == job.spec.value.version else { return [:] }
@@ -47,8 +49,8 @@ struct Ledgers: Sendable {
       }
       ledger.update(known.places[group.name] ?? [], nodes: known.nodes, in: own.instances, goal)
       var stale: [String] { ledger.differences(from: Ledger(of: own.instances, goal)) }
-      assert(
-        own.instances.count > Self.mostInstancesChecked || stale.isEmpty, "the ledger of \(key) is stale: \(stale)")
+      let isChecked = known.index != state.index && own.instances.count <= Self.mostInstancesChecked
+      assert(!isChecked || stale.isEmpty, "the ledger of \(key) is stale: \(stale)")
       entry.ledgers[group.name] = ledger
     }
 

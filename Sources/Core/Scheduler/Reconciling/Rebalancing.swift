@@ -136,7 +136,7 @@ extension SchedulingRun {
     guard let group = old.value.group, let own = columns.slot(of: old.value.nodeID) else { return nil }
 
     var without: SchedulingRun = self
-    without.present.remove(old.value, columns)
+    without.present.remove(old.value)
     without.use.cancel(old.value)
 
     let requirement: GroupRequirement = .init(job: job, group: group, state)

@@ -6,7 +6,12 @@ extension StateReader {
   /// Whether registering a job makes a new version even if nothing in it has changed. A failed deployment never resumes, so that
   /// is how it is tried again when its cause lay outside the job.
   package func retriesUnchangedJob(_ key: JobKey) -> Bool {
-    guard let deployment = currentDeployment(ofJob: key), deployment.status == .failed else { return false }
+    currentDeployment(ofJob: key).map(isWorthRetrying) ?? false
+  }
+
+  /// Whether a deployment has failed for a cause that may be gone.
+  func isWorthRetrying(_ deployment: Deployment) -> Bool {
+    guard deployment.status == .failed else { return false }
 
     // The image or the variable that was missing may be there now.
     if deployment.hasFailedToPrepare { return true }

@@ -10,7 +10,6 @@ final class RunPlanner: Planner {
   /// It owns this object.
   unowned var reconciler: Reconciler?
 
-  private var hasCountedPresent: Bool = false
   private lazy var crowded: Set<Identifier> = run.crowdedAllocations()
 
   init(_ run: SchedulingRun, random: RandomBits) {
@@ -21,17 +20,11 @@ final class RunPlanner: Planner {
   // MARK: Placing
 
   private func prepareToPlace() {
-    guard let reconciler else { return }
     // A canary's disk belongs to its deployment.
-    run.plan.deploymentID = reconciler.deploymentID
-
-    guard !exchange(&hasCountedPresent, with: true), run.job?.value.runsOnEveryNode == false else { return }
-    for group in reconciler.presence {
-      for (node, count) in group.copies {
-        if let slot = run.columns.slot(of: node) { run.present.count(count, slot: slot, group: group.name) }
-      }
+    run.plan.deploymentID = reconciler?.deploymentID ?? .none
+    for old in run.swapped.compactMap(run.state.allocation) where !old.value.job.value.runsOnEveryNode {
+      run.present.remove(old.value)
     }
-    for old in run.swapped.compactMap(run.state.allocation) { run.present.remove(old.value, run.columns) }
   }
 
   func place(_ orders: [PlacementOrder], mayReplace: Bool) -> [PlacementAnswer] {
@@ -53,7 +46,7 @@ final class RunPlanner: Planner {
       let answer = run.answers.removeValue(forKey: order.group) ?? PlacementAnswer()
       guard answer.placed.count < order.requests.count else { return answer }
 
-      let placed = Set(answer.placed.map(\.place))
+      let placed = Set(answer.placed.map(\.request.place))
       for request in order.requests where request.inherits && !placed.contains(request.place) {
         guard let old = request.previous else { continue }
         run.outgoing.append(old)
@@ -63,22 +56,20 @@ final class RunPlanner: Planner {
     }
   }
 
-  func placeAheadOfVolumes(_ request: PlacementRequest, in name: String) -> PlacementAnswer {
+  func placeAheadOfVolumes(_ request: PlacementRequest, in name: String) -> Copy? {
     guard run.features.usesStandbys, !run.isProbe, let old = request.previous,
       let user = VolumeUser(old, running: request.job)
-    else { return PlacementAnswer() }
+    else { return nil }
     prepareToPlace()
     run.withholdReservations(whilePlacing: [user.group])
 
     var trial = run
     let volumes = run.state.volumesToPrepareFor(old.value)
     let targets = Set(volumes.compactMap { $0.move?.target })
-    guard
-      trial.place(user, with: volumes, among: targets, in: name, isDeployed: request.isDeployed, random: &random) != nil
-    else { return PlacementAnswer() }
-
-    run = trial
-    return run.answers.removeValue(forKey: name) ?? PlacementAnswer()
+    let node = trial.place(
+      user, with: volumes, among: targets, in: name, isDeployed: request.isDeployed, random: &random)
+    if node != nil { run = trial }
+    return run.answers.removeValue(forKey: name)?.placed.first?.copy
   }
 
   // MARK: What fits

@@ -24,6 +24,7 @@ extension SchedulingRun {
     let reconciler = Reconciler(input(for: spec, of: stored, in: world), in: world, planner: planner)
     planner.reconciler = reconciler
     for group in reconciler.presence {
+      planner.run.present.byGroup[group.name] = group.copies
       for name in group.formerNames { planner.run.present.renamed[name] = group.name }
     }
 
@@ -49,6 +50,8 @@ extension SchedulingRun {
     input.ledgers = ledgers
     input.latestDeployment = latestDeployment
     input.isReturn = isReturn
+    let isScaling = stored.scalingEvents.values.joined().contains { $0.createIndex == spec.value.jobModifyIndex }
+    input.isRetry = !isScaling && latestDeployment.map(state.isWorthRetrying) == true
     input.heldGroups = heldGroups
     input.mayPreempt = mayPreempt(spec.value)
 

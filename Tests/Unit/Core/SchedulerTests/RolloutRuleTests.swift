@@ -403,6 +403,47 @@ import Testing
     #expect(web.live.map(\.groupName) == ["front", "front"] && web.cluster.deployment("web")?.status == .successful)
   }
 
+  @Test(arguments: [true, false]) func aRenamedGroupIsToldFromOneThatComesOrGoes(comes: Bool) throws {
+    func job(_ name: String, hasCron: Bool) -> Job {
+      ServingCluster.job("a", count: 3) { job in
+        var cron = job.taskGroups[0]
+        cron.name = "cron"
+        cron.count = 1
+        job.taskGroups[0].name = name
+        if hasCron { job.taskGroups.insert(cron, at: 0) }
+      }
+    }
+    var web = try ServingCluster(job("web", hasCron: !comes))
+    try web.run(job("front", hasCron: comes))
+    try web.prepare()
+
+    #expect(web.live.map(\.groupName).filter { $0 != "cron" }.sorted() == ["front", "web", "web"])
+  }
+
+  @Test func aCountOfZeroDoesNotProveAVersionThatHasFailed() throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    try web.run(ServingCluster.job("b"))
+    try web.cluster.setDeployment(of: "web", .failed)
+    try web.run(ServingCluster.job("b", count: 0))
+    try web.step()
+    #expect(web.live.isEmpty)
+
+    try web.run(ServingCluster.job("b"))
+    #expect(web.releases == ["a", "a"] && web.cluster.deployment("web")?.status == .failed)
+  }
+
+  @Test func aNewCountDoesNotRedeployWhatHasFailedInPlace() throws {
+    func job(count: Int) -> Job {
+      ServingCluster.job("a", count: count) { $0.taskGroups[0].shutdownDelay = .seconds(1) }
+    }
+    var web = try ServingCluster(ServingCluster.job("a"))
+    try web.run(job(count: 2))
+    try web.cluster.setDeployment(of: "web", .failed)
+    try web.run(job(count: 3))
+
+    #expect(web.live.last?.version == 0 && web.live.count == 3 && web.cluster.deployment("web")?.status == .failed)
+  }
+
   @Test func aFailedScalingForbidsNothing() throws {
     func job(count: Int) -> Job {
       ServingCluster.job("a", count: count) { $0.constraints = [makeConstraint("", "distinct_hosts", "true")] }
