@@ -38,12 +38,13 @@ long.seeds.needs = packages-unit build-tests $(BUILD)/peers
 long.seeds.run = SERAI_ALL_SEEDS=1 $(SWIFT_TEST) $(WIDTH) $(or $(PARALLEL),2) --filter '^($(SAMPLED_SUITES))'
 
 SEARCH_DEPTH ?= 5
+SEARCH_POLICIES := rolling canary autoRevert system systemCanary templates systemTemplates disconnect restart
 long.sim-search.about = every history of SEARCH_DEPTH events, for one job on up to three nodes
 long.sim-search.needs = packages-build
 define long.sim-search.run
 $(BUILD_SIM)
 Tests/Support/run-simulations.sh $(BUILD)/sim/release/serai-sim \
-  $(foreach policy,rolling canary autoRevert system systemCanary,'search $(SEARCH_DEPTH) $(policy)')
+  $(foreach policy,$(SEARCH_POLICIES),'search $(SEARCH_DEPTH) $(policy)')
 endef
 
 long.sim-mutants.about = proof that the checker can fail: past and deliberate faults, put into a copy of the sources

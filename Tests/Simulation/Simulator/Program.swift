@@ -83,8 +83,8 @@ private func usage() -> Int32 {
            serai-sim scenario [--seed N] [--seconds S] [--nodes N] [--program PATH] [--without FEATURE,...]
            serai-sim check HISTORY [--unsettled]
       --combined    all features together, checked against the promises
-      --rule NAME   shrink every scenario that breaks this rule, also if that is a known failure
-      --verbose     print each rule that a seed breaks, known failures too
+      --rule NAME   shrink every scenario that breaks this rule
+      --verbose     print each rule that a seed breaks
       --print       print the scenarios in the form of such a FILE, without playing them
       search        try every history of DEPTH events on one to three nodes
       scenario      print a scenario of --combined and its jobs as JSON, for the tour

@@ -5,13 +5,13 @@ import Testing
 
 /// All features together, checked against the promises. `make test-long NAME=sim` runs many more seeds.
 @Suite struct PromiseSimulationTests {
-  @Test func onlyKnownFailuresOccur() {
+  @Test func noSeedBreaksARule() {
     var pairs = FeaturePairs()
 
     for seed in Sample.last(8, of: Array(1...100) as [UInt64]) {
       let run = CombinedRun(Scenario(seed: seed), seed: seed)
 
-      #expect(run.unexpectedViolations.isEmpty, "seed \(seed)")
+      #expect(run.violations.isEmpty, "seed \(seed)")
       pairs.add(run.history)
     }
 

@@ -21,21 +21,16 @@ import Testing
 
   @Test(arguments: try fileNames(in: "\(Programs.packageFolder)/\(Self.regressions)"))
   func aMendedFaultStaysMended(name: String) throws {
-    #expect(try play("\(Self.regressions)/\(name)").unexpectedViolations.map(\.description) == [])
+    #expect(try play("\(Self.regressions)/\(name)").violations.map(\.description) == [])
   }
 
-  /// Once it is mended, take the rule out of `knownFailures` and of the manual, and move its scenario to the regressions.
-  @Test(arguments: Rule.allCases.filter(Rule.knownFailures.contains)) func aKnownFailureStillOccurs(rule: Rule) throws {
-    #expect(try play("Tests/Simulation/KnownFailures/\(rule).jsonl").violations.map(\.rule).contains(rule))
-  }
-
-  @Test func theManualHasARowForEachExcuseAndKnownFailure() throws {
+  @Test func theManualHasARowForEachExcuse() throws {
     let rows = try text(of: "docs/jobs/promises.md").split(separator: "\n").filter { $0.hasPrefix("| `") }
     let names = rows.map { String($0.split(separator: "`")[1]) }
-    #expect(names.sorted() == (Excuse.allCases.map(\.rawValue) + Rule.knownFailures.map(\.rawValue)).sorted())
+    #expect(names.sorted() == Excuse.allCases.map(\.rawValue).sorted())
   }
 
-  @Test func eachRuleHasAStoryAMutantOrAKnownFailure() throws {
+  @Test func eachRuleHasAStoryOrAMutant() throws {
     let stories = try ["Checker", "Rule"].map {
       try text(of: "Tests/Simulation/SimulatorTests/Promise\($0)Tests.swift")
     }
@@ -43,7 +38,7 @@ import Testing
     let mutants = try text(of: "Tests/Simulation/Mutants/mutants.toml")
 
     // The plan validator has tests of its own.
-    for rule in Set(Rule.allCases).subtracting(Rule.knownFailures + [.brokenInvariant]) {
+    for rule in Rule.allCases where rule != .brokenInvariant {
       let isShown =
         stories.contains("[.\(rule),") || stories.contains(".\(rule)]") || mutants.contains("rule = \"\(rule)\"")
       #expect(isShown, "nothing shows that \(rule) fires")

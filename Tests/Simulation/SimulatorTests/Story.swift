@@ -106,17 +106,17 @@ final class Story {
   }
 
   func start(
-    group: Int = 0, index: Int = 0, node: Int, finding token: String = "", gpus: [String] = [], image: String = ""
+    group: Int = 0, index: Int = 0, node: Int, finding token: String = "", gpus: [String] = []
   ) {
     place(group: group, index: index, node: node)
 
-    task(job.allocations.count - 1, .started, token: token, gpus: gpus, image: image)
+    task(job.allocations.count - 1, .started, token: token, gpus: gpus)
     if !history.shape(of: job).isBatch { task(job.allocations.count - 1, .beganServing) }
     wait(500)
   }
 
   func task(
-    _ position: Int, _ event: TaskObservation.Event, token: String = "", gpus: [String] = [], image: String = ""
+    _ position: Int, _ event: TaskObservation.Event, token: String = "", gpus: [String] = []
   ) {
     var task = TaskObservation()
     task.time = now
@@ -128,7 +128,6 @@ final class Story {
     task.group = job.allocations[position].group
     task.token = token
     task.devices = gpus
-    task.image = image
     history.add(task)
   }
 

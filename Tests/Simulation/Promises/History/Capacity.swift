@@ -11,7 +11,7 @@ extension ClusterHistory {
 
   /// The allocations that hold resources. Those of a purged job are in no view, but count until their end is reported.
   private func occupants(of node: Int? = nil, in view: ClusterView) -> [AllocationView] {
-    let purged = (hasPurge ? allocations : []).filter { life in
+    let purged = allocations.filter { life in
       life.placedBy <= view.time && view.node(life.first.node)?.isReady == false
         && wasCommanded([.purge], life, by: view.time)
     }
@@ -76,7 +76,6 @@ extension ClusterHistory {
     let freeGPUs: Int = present.reduce(cluster.gpus(of: node) - brokenGPUs) { $0 - $1.gpus }
     return !isPortTaken && !isVolumeTaken && wanted.gpus <= max(freeGPUs, 0)
   }
-
 }
 
 extension JobShape {

@@ -11,7 +11,6 @@ package final class ClusterHistory {
   package var usedExcuses: Set<Excuse> = []
   /// By allocation, when a leader ordered a stop or restart that a simulation has judged against that leader's state.
   package var auditedStops: [String: [Milliseconds]] = [:]
-  private(set) var hasPurge: Bool = false
 
   private var shapes: [Int: JobShape] = [:]
   /// By group, the first revision in which it has each release.
@@ -36,7 +35,6 @@ package final class ClusterHistory {
 
   package func add(_ step: Step) {
     steps.append(step)
-    if step.action == .purge { hasPurge = true }
     guard let shape = step.shape else { return }
 
     shapes[shape.revision] = shape

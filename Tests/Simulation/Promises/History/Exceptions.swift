@@ -52,11 +52,6 @@ extension ClusterHistory {
     return horizon
   }
 
-  /// Whether an operator named this allocation in one of these commands.
-  func wasTarget(_ allocation: AllocationLife, of actions: [Action], by time: Milliseconds) -> Bool {
-    steps(actions, from: 0, to: time).contains { $0.allocation == allocation.first.id }
-  }
-
   func drains(of allocation: AllocationLife, by time: Milliseconds) -> [Step] {
     steps([.drain], from: allocation.placedAfter, to: time).filter { $0.node == allocation.first.node }
   }
@@ -104,22 +99,21 @@ extension ClusterHistory {
       view.job(allocation.job.id)?.allocations.first { $0.id == allocation.first.id }
     }
 
+    func isNamed(by command: Action, since start: Milliseconds) -> Bool {
+      steps([command], from: start, to: time).contains { $0.allocation == allocation.first.id }
+    }
+
     let isEvicted = allocation.firstTime { $0.desiredStatus == "evict" } ?? Run.never <= nextView(after: time)
     let isGivenUp = allocation.firstTime { $0.clientStatus == "lost" } ?? Run.never <= nextView(after: time)
     let isDisconnected = records.contains { $0?.clientStatus == "unknown" }
-    let isRestarted = steps([.restartAllocation], from: recent, to: time).contains {
-      $0.allocation == allocation.first.id
-    }
     let stopsWithoutServers = shape(revision: allocation.first.revision).disconnect == .stopOnClient
     let lastRun = runs(of: allocation.first.id).last { $0.start.time <= time }
     // A node that was cut off hears only later that a restore has forgotten its allocation.
     let isForgotten = records.last == .some(nil)
 
-    return excuses(
-      .forcedMove,
-      if: isPastDrainDeadline(allocation, at: time) || wasTarget(allocation, of: [.stopAllocation], by: time))
+    return excuses(.forcedMove, if: isPastDrainDeadline(allocation, at: time) || isNamed(by: .stopAllocation, since: 0))
       || excuses(.preempted, if: isEvicted)
-      || excuses(.restartRequested, if: isRestarted)
+      || excuses(.restartRequested, if: isNamed(by: .restartAllocation, since: recent))
       || excuses(.jobStopped, if: wasCommanded([.stop, .purge], allocation, by: time))
       || excuses(.hostFailed, if: lastRun.map { !deviceFaults(of: $0, by: time).isEmpty } ?? false)
       || excuses(.hostFailed, if: steps([.shutDown], from: time, to: time).contains { $0.node == node })

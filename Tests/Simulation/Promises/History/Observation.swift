@@ -50,8 +50,6 @@ package struct TaskObservation: Record {
   package var value: Int?
   /// The IDs of its GPUs.
   package var devices: [String] = []
-  /// The digest of a container's image.
-  package var image: String = ""
 
   package init() {}
 
@@ -67,6 +65,5 @@ package struct TaskObservation: Record {
     v.field(9, "Value", &value)
     v.field(10, "Group", &group)
     v.field(11, "Devices", &devices)
-    v.field(12, "Image", &image)
   }
 }

@@ -55,5 +55,4 @@ extension ClusterHistory {
       .resultLost,
       if: new.placedAfter <= done.endedAt + cluster.latency || wasCutOff(done.start.node, from: done.endedAt, to: time))
   }
-
 }

@@ -33,5 +33,4 @@ extension ClusterHistory {
     guard let unreported, excuses(.notYetHeard, if: unreported.time - cluster.latency < start) else { return start }
     return unreported.time - cluster.latency
   }
-
 }

@@ -107,5 +107,4 @@ extension ClusterHistory {
     let end = min(last.signalledAt ?? time, time)
     return !last.served(from: end, to: end)
   }
-
 }

@@ -21,11 +21,6 @@ package enum Rule: String, CaseIterable, Sendable {
     case .restless, .leaderDiffers: 8
     }
   }
-
-  /// Serai is known to break these, and the page on promises says so. They are counted, but fail no run.
-  package static let knownFailures: Set<Rule> = []
-
-  package var verdict: String { Self.knownFailures.contains(self) ? "known failure" : "FAILURE" }
 }
 
 package struct Violation: Sendable, CustomStringConvertible {
@@ -39,7 +34,6 @@ package struct Violation: Sendable, CustomStringConvertible {
     self.text = text
   }
 
-  package var isKnownFailure: Bool { Rule.knownFailures.contains(rule) }
   package var description: String { "property \(rule.property) (\(rule)) at \(time) ms: \(text)" }
 }
 

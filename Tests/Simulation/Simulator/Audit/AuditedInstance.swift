@@ -23,10 +23,6 @@ extension StoredAllocation {
   /// A service's canary runs beside its count.
   var isExtraCanary: Bool { deploymentStatus?.canary == true && job.value.type == .service }
 
-  var hasFailedWithValue: Bool { condition.templates?.phase == .broken }
-
-  var isForcedToMove: Bool { desiredTransition.migrate == true && desiredTransition.prepare != true }
-
   func hasSwitchingVolume(in state: StateReader) -> Bool {
     state.hostVolumes(of: self).contains { $0.move?.phase == .switching }
   }
@@ -53,7 +49,7 @@ extension StoredAllocation {
   /// Whether it has crashed or failed a check, or replaces an allocation that has.
   var showsFailure: Bool {
     if clientStatus == .failed || rescheduleTracker != nil || deploymentStatus?.healthy == false { return true }
-    if !valuesTriedWhileDown.isEmpty || hasFailedWithValue || !condition.unsettledTasks.isEmpty {
+    if !valuesTriedWhileDown.isEmpty || condition.templates?.phase == .broken || !condition.unsettledTasks.isEmpty {
       return true
     }
 
@@ -62,8 +58,4 @@ extension StoredAllocation {
     return hasFallenSick && !hasTemplateTurn
       || taskStates.values.contains { $0.events.contains(where: \.isRestartAfterFailure) }
   }
-}
-
-extension DeploymentState {
-  var hasUnpromotedCanaries: Bool { desiredCanaries > 0 && !promoted }
 }

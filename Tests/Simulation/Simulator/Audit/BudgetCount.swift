@@ -44,7 +44,7 @@ struct BudgetCount {
   /// copy or a restored instance still runs the version before it.
   private static func countUntilPromotion(of allocation: StoredAllocation, _ state: StateReader) -> Int? {
     let unpromoted = state.deployments(ofJob: allocation.jobKey).map(\.value).filter {
-      $0.taskGroups[allocation.groupName]?.hasUnpromotedCanaries == true
+      $0.taskGroups[allocation.groupName]?.awaitsPromotion == true
     }
     let versions = state.job(allocation.jobKey)?.versions.map(\.spec.value) ?? []
     let held = versions.first { version in !unpromoted.contains { $0.jobVersion == version.version } }
@@ -61,8 +61,11 @@ struct BudgetCount {
 
   func judgeService(into findings: inout DecisionAudit.Findings) {
     let live = allocations.filter { !$0.isTerminal } + victims
+    let deployment = state.currentDeployment(ofJob: victims[0].jobKey)
+    let isUpdating = deployment?.status == .running && deployment?.taskGroups[group.name]?.awaitsPromotion == false
     let delayed = allocations.filter {
       $0.clientStatus == .failed && $0.nextAllocation.isNone && !$0.isServerTerminal
+        && !(isUpdating && $0.version != deployment?.jobVersion)
         && state.evaluation($0.followupEvalID)?.value.status == .pending
     }
 

@@ -163,7 +163,7 @@ struct DecisionAudit {
   private mutating func judgeStops(
     _ stopped: [StoredAllocation], _ before: StateReader, _ after: StateReader, _ findings: inout Findings
   ) {
-    for victims in Self.byGroup(stopped) {
+    for (_, victims) in Dictionary(grouping: stopped, by: \.groupName).sorted(by: { $0.key < $1.key }) {
       guard let count = BudgetCount(stopping: victims, before: before, after: after) else { continue }
 
       if victims[0].job.value.type == .system {
@@ -175,16 +175,12 @@ struct DecisionAudit {
     }
   }
 
-  private static func byGroup(_ allocations: [StoredAllocation]) -> [[StoredAllocation]] {
-    Dictionary(grouping: allocations, by: \.groupName).sorted { $0.key < $1.key }.map(\.value)
-  }
-
   // MARK: Success
 
   private func judgePromotion(of id: Identifier, _ state: StateReader, _ findings: inout Findings) {
     guard let deployment = state.deployment(id)?.value else { return }
 
-    let lacksCanary = deployment.taskGroups.values.filter(\.hasUnpromotedCanaries).contains { group in
+    let lacksCanary = deployment.taskGroups.values.filter(\.awaitsPromotion).contains { group in
       group.placedCanaries.count { state.allocation($0)?.value.passesChecks(in: state) == true } < group.desiredCanaries
     }
     if lacksCanary {
@@ -192,9 +188,7 @@ struct DecisionAudit {
     }
   }
 
-  private func judgeSuccesses(
-    _ updates: [DeploymentStatusChange], _ state: StateReader, _ findings: inout Findings
-  ) {
+  private func judgeSuccesses(_ updates: [DeploymentStatusChange], _ state: StateReader, _ findings: inout Findings) {
     for update in updates where update.status == .successful {
       guard let deployment = state.deployment(update.deployment)?.value,
         let job = state.job(JobKey(deployment.namespace, deployment.jobID))

@@ -20,11 +20,10 @@ extension State {
     while let duty = duties.next(state, now: now, features: ClusterFeatures(usesStandbys: true), stopwatch: { 0 }) {
       guard case .propose(let entry) = duty else { continue }
 
-      if case .planResult(let plan) = entry,
-        !plan.placements.isEmpty || plan.changes.contains(where: { $0.stopReason != nil })
-      {
-        return
-          "a new leader places \(plan.placements.count) allocations of \(plan.jobID), and changes \(plan.changes.count)"
+      if case .childJobLaunch = entry { return nil }
+      if case .planResult(let plan) = entry {
+        let stops = plan.changes.count { $0.stopReason != nil && reader.allocation($0.id)?.value.isTerminal == false }
+        if plan.placements.count + stops > 0 { return "a new leader places or stops allocations of \(plan.jobID)" }
       }
       guard case .success(let changes) = state.apply(entry, index: state.reader.index + 1, time: now) else {
         return "the state refuses a new leader's entry"

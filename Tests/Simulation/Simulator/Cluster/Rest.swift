@@ -69,7 +69,7 @@ extension ClusterWorkload {
         if state.currentDeployment(ofJob: key)?.hasFailedToPrepare == true { continue }
         let heldCount = all.filter { $0.groupName == group.name }.compactMap(\.group?.count).reduce(wanted, max)
         if running.count > wanted, running.count(where: { !$0.isExtraCanary }) <= heldCount,
-          state.currentDeployment(ofJob: key)?.taskGroups[group.name]?.hasUnpromotedCanaries == true
+          state.currentDeployment(ofJob: key)?.taskGroups[group.name]?.awaitsPromotion == true
         {
           continue
         }

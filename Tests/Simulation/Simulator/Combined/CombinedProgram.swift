@@ -4,7 +4,7 @@ import Promises
 
 /// `serai-sim --combined`.
 struct CombinedProgram {
-  /// Counts as the only failure, known or not. Each scenario that breaks it is shrunk.
+  /// Counts as the only failure. Each scenario that breaks it is shrunk.
   var rule: Rule?
   var isTraced: Bool = false
   var isVerbose: Bool = false
@@ -56,7 +56,7 @@ struct CombinedProgram {
       if isVerbose { print("\(name): \(violation)") }
     }
 
-    guard let violation = run.violations.first(where: { rule == nil ? !$0.isKnownFailure : $0.rule == rule }) else {
+    guard let violation = run.violations.first(where: { rule == nil || $0.rule == rule }) else {
       return
     }
     failed += 1
@@ -82,7 +82,7 @@ struct CombinedProgram {
     for rule in Rule.allCases {
       guard let names = namesByRule[rule] else { continue }
       print(
-        "\(rule.verdict) of property \(rule.property): \(rule) in \(names.count), first \(names.prefix(5).joined(separator: ", "))"
+        "FAILURE of property \(rule.property): \(rule) in \(names.count), first \(names.prefix(5).joined(separator: ", "))"
       )
     }
     if failed > 0 { print("to shrink one: serai-sim --combined --seed N --rule NAME [--trace]") }

@@ -19,8 +19,6 @@ package struct CombinedRun {
     let rule: Rule = failure?.contains("come to rest") == true ? .restless : .brokenInvariant
     violations = failure.map { [Violation(rule, at: workload.now, $0)] } ?? history.violations + workload.violations
   }
-
-  package var unexpectedViolations: [Violation] { violations.filter { !$0.isKnownFailure } }
 }
 
 extension Plan {

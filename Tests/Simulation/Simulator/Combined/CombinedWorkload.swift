@@ -155,8 +155,7 @@ final class CombinedWorkload: Workload {
     let calm: Milliseconds = now - endOfFaults
     if calm >= Self.settlingTime.lowerBound, now.isMultiple(of: 1_000) {
       let unsettled: [Violation] = history.unsettled
-      let isHopeless: Bool = calm >= 2 * Self.settlingTime.lowerBound && unsettled.allSatisfy(\.isKnownFailure)
-      if unsettled.isEmpty || isHopeless || calm >= Self.settlingTime.upperBound {
+      if unsettled.isEmpty || calm >= Self.settlingTime.upperBound {
         violations += unsettled
         outcome = history.outcome
         return watch(SimulatedOperator(in: self))

@@ -37,7 +37,7 @@ final class SimulatedProcess {
     value = runner.template.rendered
 
     if isMain {
-      startMain(runner.plan, image: runner.image)
+      startMain(runner.plan)
     } else if task != "sidecar" {
       whileWorking(after: Self.helperTime) { $0.exit(.finished, code: 0) }
     }
@@ -53,7 +53,7 @@ final class SimulatedProcess {
       || shape.kind == .system && worker.isBroken || !shape.isBatch && worker.suffers(.crashOnNode)
   }
 
-  private func startMain(_ plan: AllocationPlan, image: String?) {
+  private func startMain(_ plan: AllocationPlan) {
     observe(.started) {
       $0.job = plan.job.id
       $0.group = plan.groupNumber
@@ -61,7 +61,6 @@ final class SimulatedProcess {
       $0.node = worker.number
       $0.release = group.release
       $0.value = value
-      $0.image = image ?? ""
       $0.devices = plan.allocation.allocatedResources?.tasks[task]?.devices.flatMap(\.deviceIDs) ?? []
       $0.token = worker.disks[allocation] ?? ""
     }
@@ -141,7 +140,7 @@ final class SimulatedProcess {
     observation.allocation = allocation.description
     complete(&observation)
     world.simulator.note(
-      "task \(shape.id) \(allocation.short) on node \(worker.number) \(event) \(observation.token) \(observation.image)"
+      "task \(shape.id) \(allocation.short) on node \(worker.number) \(event) \(observation.token)"
     )
     world.history.add(observation)
   }

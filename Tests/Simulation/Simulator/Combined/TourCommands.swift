@@ -40,10 +40,10 @@ enum TourCommands {
 
     let violations: [Violation] = history.violations
     let unsettled: [Violation] = arguments.count == 1 ? history.unsettled : []
-    for violation in violations + unsettled { print("\(violation.isKnownFailure ? "known" : "BROKEN"): \(violation)") }
+    for violation in violations + unsettled { print("BROKEN: \(violation)") }
 
-    if !violations.allSatisfy(\.isKnownFailure) { return ExitStatus.broken.rawValue }
-    return (unsettled.allSatisfy(\.isKnownFailure) ? ExitStatus.kept : .unsettled).rawValue
+    if !violations.isEmpty { return ExitStatus.broken.rawValue }
+    return (unsettled.isEmpty ? ExitStatus.kept : .unsettled).rawValue
   }
 
   private static func readHistory(_ path: String) -> ClusterHistory? {

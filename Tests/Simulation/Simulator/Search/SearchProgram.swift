@@ -17,7 +17,7 @@ func runSearches(_ arguments: [String]) -> Int32? {
 
       print("\(setup): \(search.stateCount) states after \(search.eventCount) events")
       for rule in Rule.allCases {
-        if let history = search.counterexamples[rule] { print("  \(rule.verdict) \(rule): \(history)") }
+        if let history = search.counterexamples[rule] { print("  FAILURE \(rule): \(history)") }
       }
       fflush(nil)
     }
@@ -25,5 +25,5 @@ func runSearches(_ arguments: [String]) -> Int32? {
     print("a generated job cannot be parsed: \(error)")
     return 1
   }
-  return broken.isSubset(of: Rule.knownFailures) ? 0 : 1
+  return broken.isEmpty ? 0 : 1
 }

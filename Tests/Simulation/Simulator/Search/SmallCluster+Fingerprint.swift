@@ -30,7 +30,7 @@ extension SmallCluster {
       hasher.combine(deployment.status)
       for group in deployment.taskGroups.values {
         hasher.combine([group.desiredTotal, group.placedAllocs, group.healthyAllocs, group.unhealthyAllocs])
-        hasher.combine(group.hasUnpromotedCanaries)
+        hasher.combine(group.awaitsPromotion)
         hasher.combine(deployment.isActive ? timeLeft(until: group.requireProgressBy) : 0)
       }
     }

@@ -133,7 +133,7 @@ extension SmallCluster {
   /// How many instances a service may have. A new count waits for its canaries, so until then the last one before it holds too.
   private var rightCounts: ClosedRange<Int> {
     let deployments = state.reader.deployments(ofJob: Self.key).map(\.value)
-    let unpromoted = deployments.filter { $0.taskGroups.values.contains(where: \.hasUnpromotedCanaries) }
+    let unpromoted = deployments.filter { $0.taskGroups.values.contains(where: \.awaitsPromotion) }
     let held = job?.versions.map(\.spec.value).first { version in
       !unpromoted.contains { $0.jobVersion == version.version }
     }
