@@ -3,7 +3,7 @@ internal import Model
 internal import Scheduler
 internal import State
 
-/// Has the disks of a job decided anew whenever the job, one of its allocations or one of their nodes has changed.
+/// Has the disks of a job decided anew whenever the job, its records, one of its allocations or one of their nodes has changed.
 struct DiskController {
   /// The jobs that have disks, or had them in some version.
   private var watched: Set<JobKey> = []
@@ -46,7 +46,7 @@ struct DiskController {
     }
   }
 
-  private mutating func note(_ key: JobKey) {
+  mutating func note(_ key: JobKey) {
     guard watched.contains(key) else { return }
     changed.insert(key)
   }

@@ -81,6 +81,8 @@ package struct Duties: Sendable {
 
   /// Learns what an entry changed.
   package mutating func note(_ changes: Changes, _ state: StateReader, columns: NodeColumns, now: Timestamp) {
+    if let key = changes.instances?.job { disks.note(key) }
+
     for record in changes.records {
       purged.note(record, state)
       disks.note(record, state)

@@ -112,7 +112,8 @@ struct DiskDecision {
 
     // A lower count can keep a high index, and that is rescheduled like any other.
     let mayBeReplaced: Bool = allocations.last.map { !$0.isServerTerminal && $0.runs(job.spec.value) } ?? false
-    return key.index < group.count ?? 1 || mayBeReplaced
+    let instance: Instance? = job.records?.groups[group.name]?.instances[Instance.Place(index: key.index)]?.value
+    return key.index < group.count ?? 1 || mayBeReplaced || job.spec.value.isLongRunning && instance?.isRetired == false
   }
 
   private func hasFinishedWork(_ holder: StoredAllocation) -> Bool {

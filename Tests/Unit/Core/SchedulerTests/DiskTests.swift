@@ -226,6 +226,28 @@ import Testing
     #expect(web.cluster.reader.disks(ofJob: old.jobKey).map(\.allocID) == [old.id, canary.id])
   }
 
+  /// A lower count waits for its canaries, so until then the high index is rescheduled like any other.
+  @Test(arguments: [0, 1]) func anIndexAboveTheCountKeepsItsDiskAsLongAsItsInstance(canaries: Int) throws {
+    var pair = job("a")
+    pair.taskGroups[0].count = 2
+    var web = try ServingCluster(pair)
+    try web.decideDisks()
+    for allocation in web.live { try web.reach(.ready, in: allocation, status: .running) }
+    let high = try #require(web.live.first { $0.nameIndex == 1 })
+    try #require(web.cluster.reader.disks(ofJob: high.jobKey).count == 2)
+
+    var next = job("b")
+    next.update?.canary = canaries
+    next.taskGroups[0].update?.canary = canaries
+    try web.run(next)
+    try web.cluster.report(high.id, .failed)
+    try web.decideDisks()
+    try web.evaluate()
+    try web.decideDisks()
+
+    #expect(web.current(high).retainsDisk == (canaries > 0))
+  }
+
   @Test func stoppingTheJobEndsTheInstance() throws {
     var (web, old) = try adopted(job("a"))
     try web.cluster.stop("web")
