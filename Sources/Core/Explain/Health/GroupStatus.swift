@@ -426,10 +426,12 @@ final class GroupStatus {
     for old in leaving {
       let copies = all.filter {
         $0.value.nameIndex == old.nameIndex && $0.value.createIndex > old.createIndex && !isCanary($0.value)
-          && $0.value.stopReason != .originalKept
       }
+      // A copy also gives way to a disconnected original. Only the instance's record says that it did so as a failed try.
+      let tries = job.records?.groups[counts.name]?.instances[Instance.Place(of: old)]?.value.failedTries ?? []
       let failed = copies.filter { copy in
-        copy.value.clientStatus == .failed || copy.value.deploymentStatus?.healthy == false
+        if copy.value.stopReason == .originalKept { return tries.contains(copy.value.nodeID) }
+        return copy.value.clientStatus == .failed || copy.value.deploymentStatus?.healthy == false
       }
       guard let new = failed.max(by: { $0.value.createIndex < $1.value.createIndex })?.value else { continue }
 

@@ -20,7 +20,9 @@ extension JobHealth {
 
     // Those of a job that was purged are not this one's.
     let allocations = state.allocations(ofJob: stored.key).filter { $0.value.job.value.createIndex == job.createIndex }
-    let byGroup: [String: [Shared<StoredAllocation>]] = Dictionary(grouping: allocations) { $0.value.groupName }
+    let byGroup: [String: [Shared<StoredAllocation>]] = Dictionary(grouping: allocations) {
+      stored.currentGroupName(of: $0.value)
+    }
     let deployment: Deployment? = state.latestDeployment(ofJob: stored.key).map(\.value).flatMap {
       $0.jobVersion == job.version && $0.jobCreateIndex == job.createIndex ? $0 : nil
     }
@@ -180,6 +182,16 @@ extension JobHealth {
     launch.parentID = parent.key.id
     launch.evaluations = [Evaluation()]
     return state.storageExcess(of: .childJobLaunch(launch), region: parent.spec.value.region ?? "global")
+  }
+}
+
+extension StoredJob {
+  /// The group whose instance an allocation runs. It keeps its old name until the update of a renamed group replaces it.
+  func currentGroupName(of allocation: StoredAllocation) -> String {
+    let name: String = allocation.groupName
+    if spec.value.group(named: name) != nil { return name }
+    return spec.value.taskGroups.first { records?.groups[$0.name]?.rollout.formerNames.contains(name) == true }?.name
+      ?? name
   }
 }
 

@@ -209,7 +209,7 @@ private struct JobJudge {
     if health.status == .failed { return verdict(.failed) }
 
     let live = state.allocations(ofJob: stored.key).map(\.value).filter { !$0.isTerminal && !$0.isStandby }
-    let byGroup = Dictionary(grouping: live, by: \.groupName)
+    let byGroup = Dictionary(grouping: live, by: stored.currentGroupName)
     // A later stage of a job waits for the earlier stages, so those decide.
     let begun = health.groups.filter { $0.waitReason != .dependency }
     let unfinished = begun.compactMap { ofGroup($0, byGroup[$0.name] ?? []) }

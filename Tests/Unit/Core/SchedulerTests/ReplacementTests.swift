@@ -129,6 +129,33 @@ import Testing
     #expect(web.live.map(\.id) == [old.id] && web.live[0].desiredTransition == DesiredTransition())
   }
 
+  @Test func theHealthNamesAFailedOverlapUntilTheNextTrySucceeds() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 1, Self.overlapping))
+    let old = web.live[0]
+    try web.drain(old.nodeID)
+    try web.prepare()
+
+    try web.report(try #require(web.live.first { $0.id != old.id }), passes: false, healthy: false)
+    try web.settle()
+    #expect(web.health.status == .degraded && web.health.reason.contains("the new copy of web.web[0]"))
+
+    web.cluster.now = web.cluster.now + .minutes(1)
+    try web.settle()
+    #expect(!web.isLive(old) && web.health.status == .healthy)
+  }
+
+  @Test func theHealthCountsTheOldInstancesOfARenamedGroup() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 3))
+    try web.run(ServingCluster.job("b", count: 3) { $0.taskGroups[0].name = "front" })
+    try web.prepare()
+    try web.report(try #require(web.live.first { $0.groupName == "front" }), passes: false, healthy: false)
+    try web.cluster.setDeployment(of: "web", .failed)
+    try web.evaluate()
+
+    #expect(web.health.status == .degraded)
+    #expect(web.health.passing == 2 && web.health.wanted == 3)
+  }
+
   @Test(arguments: [0, 1]) func aLowerCountKeepsTheLowestIndexAlsoInAFailedMove(moved: Int) throws {
     var web = try ServingCluster(ServingCluster.job("a", count: 2, Self.overlapping))
     let old = web.live.sorted { $0.nameIndex < $1.nameIndex }
@@ -437,5 +464,11 @@ import Testing
     let why = try #require(PlacementExplanation.explain(JobKey("default", "web"), WaitReport(web.dryRun))?.groups.first)
     #expect(why.placed == 1 && why.desired == 1 && why.waitReason == .constraints)
     #expect(why.reasons.last == "the group keeps 1 allocation running that cannot move yet")
+  }
+}
+
+extension ServingCluster {
+  fileprivate var health: JobHealth {
+    stored.map { JobHealth(of: $0, in: cluster.reader, waits: WaitReport(dryRun)) } ?? JobHealth()
   }
 }
