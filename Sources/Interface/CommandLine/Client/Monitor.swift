@@ -11,9 +11,12 @@ struct Monitor {
   private let wantsWorkingJob: Bool
   /// Whether the command only replaces allocations. A deployment that has failed before is then not its failure.
   private let isRepair: Bool
+  /// Whether the command asks for a version to be deployed, as `job run` does and `job scale` does not.
+  private let deploys: Bool
 
-  init(_ invocation: Invocation, wantsWorkingJob: Bool = false, isRepair: Bool = false) {
+  init(_ invocation: Invocation, wantsWorkingJob: Bool = false, isRepair: Bool = false, deploys: Bool = false) {
     self.isRepair = isRepair
+    self.deploys = deploys
     self.invocation = invocation
     self.wantsWorkingJob = wantsWorkingJob
     client = invocation.client
@@ -80,6 +83,15 @@ struct Monitor {
     if isRepair, hasChangedAllocations, !deploymentID.isNone {
       let earlier: Deployment = try client.get("/v1/deployment/\(deploymentID)")
       if !earlier.isActive, earlier.createIndex < evaluation.createIndex { return JobExitStatus.succeeded }
+    }
+
+    // A version that only changes the count of a failed one has failed from its start, so no evaluation names its deployment.
+    if deploys, deploymentID.isNone, hasChangedAllocations, type == .service || type == .system,
+      let latest: Deployment = try client.optional(
+        "/v1/job/\(job.id.pathEncoded)/deployment", namespace: job.namespace),
+      latest.status == .failed, latest.createIndex >= evaluation.createIndex
+    {
+      deploymentID = latest.id
     }
 
     // Without new work, the deployment may have ended long ago, and says nothing about the job as it is now.

@@ -87,6 +87,20 @@ import Testing
     #expect(body["Submission"]?["VariableFlags"]?["message"] == "good day")
   }
 
+  /// Its evaluation has the index 20. A deployment that failed before that is another version's.
+  @Test(arguments: [19, 21]) func runFailsWithADeploymentThatHasFailedFromItsStart(index: Int) async throws {
+    let evaluation = #"{"CreateIndex": 20, "# + Canned.evaluation("complete").drop { $0 != "\"" }
+    let failed = #"{"CreateIndex": \#(index), "# + Canned.deployment("failed").drop { $0 != "\"" }
+    var known = answers([.init(evaluation, index: 5)], deployment: [.init(failed, index: 6)])
+    known["GET /v1/job/hello/deployment"] = [.init(failed, index: 6)]
+
+    let outcome = try await withFile(Canned.jobspec) { path in
+      try await FakeAgent.run(["run", "-var", "message=x", path], known).outcome
+    }
+    #expect(outcome.status == (index > 20 ? 1 : 0))
+    #expect(outcome.output.contains("Deployment \"f7b6bd26\" failed") == (index > 20))
+  }
+
   @Test func anAllocationThatWasThereBeforeIsModified() async throws {
     let later = #"{"CreateIndex": 20, "# + Canned.evaluation("complete").drop { $0 != "\"" }
     let outcome = try await withFile(Canned.jobspec) { path in

@@ -92,7 +92,7 @@ private func register(_ job: Job, _ submission: JobSubmission, _ invocation: Inv
     invocation.terminal.print("Job registration successful\nEvaluation ID: \(response.evalID)")
     return 0
   }
-  return try Monitor(invocation, wantsWorkingJob: true).evaluation(response.evalID)
+  return try Monitor(invocation, wantsWorkingJob: true, deploys: true).evaluation(response.evalID)
 }
 
 private func checkWait(for job: Job, _ invocation: Invocation) throws(UsageError) {
