@@ -41,7 +41,7 @@ extension Reconciler {
     new.jobCreateIndex = job.createIndex ?? 0
 
     let scaled = groupsScaledAfterFailure
-    if let failed = input.latestDeployment, !scaled.isEmpty {
+    if let failed = input.latestDeployment, scaled != nil {
       // A new count must not deploy a version again that has failed.
       new.status = .failed
       new.statusDescription = "Failed with version \(failed.jobVersion), of which this one only changes a count"
@@ -55,19 +55,25 @@ extension Reconciler {
     outcome.deployment = new
     deployment = new
     for group in groups { group.updateGoal(deployment: new) }
-    return scaled
+    return scaled ?? []
   }
 
-  /// Empty unless the target only changes counts of a version whose update has failed.
-  private var groupsScaledAfterFailure: Set<String> {
+  /// Nil unless the target only changes counts of a version whose update has failed.
+  private var groupsScaledAfterFailure: Set<String>? {
     // A count of 0 makes no deployment, so the former target need not be the version that has failed.
     guard let failed = input.latestDeployment, failed.status == .failed, failed.jobCreateIndex == job.createIndex,
       let tried = world.version(failed.jobVersion)?.value, let earlier = formerTarget.flatMap(world.version)?.value,
       job.repeats(tried), job.repeats(earlier), earlier.stop != true,
-      job.taskGroups.map(\.pinnedImages) == tried.taskGroups.map(\.pinnedImages),
-      !input.isRetry, groups.contains(where: \.goal.changesMoreThanCount)
-    else { return [] }
-    return Set(zip(job.taskGroups, earlier.taskGroups).filter { $0.count != $1.count }.map(\.0.name))
+      job.taskGroups.map(\.pinnedImages) == tried.taskGroups.map(\.pinnedImages)
+    else { return nil }
+
+    let scaled = Set(zip(job.taskGroups, earlier.taskGroups).filter { $0.count != $1.count }.map(\.0.name))
+    let isUpdate = groups.contains(where: \.goal.changesMoreThanCount)
+    // An operator who submits the job may mean to try again.
+    guard input.isScaling else { return isUpdate && !scaled.isEmpty && !input.isWorthRetrying ? scaled : nil }
+
+    // A promotion has proven the version, also if its deployment has failed afterwards.
+    return isUpdate || groups.contains { $0.allMembers.contains(where: $0.needsReplacement) } ? scaled : nil
   }
 
   func finishDeployment() {
@@ -163,7 +169,7 @@ extension GroupRun {
     return state
   }
 
-  private func needsReplacement(_ member: Member) -> Bool {
+  fileprivate func needsReplacement(_ member: Member) -> Bool {
     var running = member
     running.holder = member.liveHolder ?? member.away.last(where: \.isLive)
     guard let method = goal.method(for: running), let allocation = running.holder?.stored?.value else { return false }

@@ -21,8 +21,10 @@ package final class Reconciler {
     package var latestDeployment: Deployment?
     /// A failed deployment has gone back to the target, which therefore needs no canaries.
     package var isReturn: Bool = false
-    /// An operator has submitted the target after a failure whose cause may be gone.
-    package var isRetry: Bool = false
+    /// `job scale` or an autoscaler has made the target.
+    package var isScaling: Bool = false
+    /// The latest deployment has failed for a cause that may be gone.
+    package var isWorthRetrying: Bool = false
     /// The groups that a dependency keeps from starting.
     package var heldGroups: Set<String> = []
     /// Capacity that a surplus instance keeps would then be taken from other jobs.
@@ -270,7 +272,8 @@ package final class Reconciler {
     let begun = max(group.beganUpdates, min(asking, goal.parallelUpdates))
     if goal.gate == .canaries { updates.canary += UInt64(begun) } else { updates.destructiveUpdate = UInt64(begun) }
 
-    let added = goal.isOnEveryNode ? 0 : group.unplaceable[.missing]?.count { group.instances[$0] != nil } ?? 0
+    let added =
+      goal.isOnEveryNode ? 0 : ledger[.queued] + (group.unplaceable[.missing]?.count { ledger[$0][.missing] } ?? 0)
     let changed = Int(updates.migrate + updates.inPlaceUpdate) + begun + group.placedHolders + added
     updates.ignore = UInt64(max(ledger[.instance] + ledger[.canary] - changed, 0))
 

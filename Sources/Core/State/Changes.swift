@@ -44,6 +44,8 @@ public struct Changes: Sendable {
   var serviceKeys: [ServiceKey] = []
   /// The jobs with an allocation on a node whose `NodeContact` has changed; perhaps repeatedly.
   var jobsWithChangedContact: [JobKey] = []
+  /// The allocations whose first report after a reboot has said nothing new. They have no record, but their health is known again.
+  public internal(set) var confirmed: [Shared<StoredAllocation>] = []
   /// What a plan has changed in its job's rollouts and instances.
   public internal(set) var instances: (job: JobKey, changes: RecordChanges)?
   /// The tables that changed.

@@ -12,13 +12,13 @@ extension Ledger {
   func permitsStop(
     of place: Instance.Place, limit: Int, isMove: Bool, countsTickets: Bool, mayFindNoNode: Bool = false
   ) -> Bool {
-    // An instance that has not proven itself, as after an update in place, only needs the others to serve.
-    let lack: Mark = !self[place][.available] ? .notServing : isMove ? .downToMoves : .down
+    // An instance that has not proven itself, as after an update in place, only needs the others to serve steadily.
+    let lack: Mark = !self[place][.available] ? .unsteady : isMove ? .downToMoves : .down
     var unavailable = others(lack, than: place)
     if countsTickets { unavailable += others(.ticketWhileUp, than: place) }
 
     // The last instance that is up waits even for those that fit nowhere.
-    let isLast = others(self[place][.available] ? .available : .serving, than: place) == 0
+    let isLast = others(self[place][.available] ? .available : .steady, than: place) == 0
     if isLast || mayFindNoNode { unavailable += others(.unplaced, than: place) }
     return unavailable < limit
   }

@@ -26,15 +26,16 @@ extension GroupRun {
       if let request = request(forHolderOf: member, isCanary: isCanary) { order.requests.append(request) }
     }
 
-    // The instances of a batch job are made as they are placed.
-    if goal.job.type == .batch, ledger[.instance] < goal.count, !exchange(&hasTriedNewWork, with: true) {
-      let free = freeIndexes(goal.count - ledger[.instance])
-      let isListed = goal.job.isAllAtOnce || goal.group.keepsData || !goal.group.volumes.isEmpty
-      order.backlog = isListed ? 0..<0 : free.rest.dropFirst()
+    guard !exchange(&hasTriedNewWork, with: true) else { return order }
 
-      for index in free.gaps + free.rest.dropLast(order.backlog.count) {
-        order.requests.append(request(for: member(orNewAt: Instance.Place(index: index)), running: goal.spec))
-      }
+    // The instances of a batch job are made as they are placed.
+    let isBatch = goal.job.type == .batch && ledger[.instance] < goal.count
+    let alike = isBatch ? freeIndexes(goal.count - ledger[.instance]) : ledger.queuedIndexes
+    let isListed = goal.job.isAllAtOnce || goal.group.keepsData || !goal.group.volumes.isEmpty
+    order.backlog = isListed ? 0..<0 : alike.rest.dropFirst()
+
+    for index in alike.gaps + alike.rest.dropLast(order.backlog.count) {
+      order.requests.append(request(for: member(orNewAt: Instance.Place(index: index)), running: goal.spec))
     }
     return order
   }

@@ -8,6 +8,8 @@ package enum Mark: UInt8, CaseIterable, Sendable {
   case due
   /// Row 8: it needs a holder.
   case missing
+  /// Row 8 too, but it is one of a service's instances that have never had a holder, found no node, and are all alike.
+  case queued
   /// A node that suits a system job has no instance.
   case vacant
   /// Row 10: its standby is prepared.
@@ -38,8 +40,10 @@ package enum Mark: UInt8, CaseIterable, Sendable {
   /// It has a copy that is to go on.
   case live
   case serving, available
-  /// Like `down`, by the `migrate` block's `health_check`, and by whether it serves at all.
-  case downToMoves, notServing
+  /// It serves, and not only because its restart has yet to begin.
+  case steady
+  /// Like `down`, by the `migrate` block's `health_check`, and by whether it is steady.
+  case downToMoves, unsteady
   case ticket, ticketWhileUp, ticketWhileDown
   case failing
   /// Its holder or its successor has the target.
@@ -198,9 +202,10 @@ package struct Ledger: Sendable {
   /// How many instances besides one have a mark.
   func others(_ mark: Mark, than place: Instance.Place) -> Int { self[mark] - (self[place][mark] ? 1 : 0) }
 
-  private func list(_ mark: Mark, from order: Int64 = .min) -> some Sequence<Entry> {
+  private func list(_ mark: Mark, from order: Int64 = .min, index: Int? = nil) -> some Sequence<Entry> {
     assert(mark.isListed)
-    let first = Entry(mark: mark.rawValue, order: order, place: Instance.Place(index: .min, isCanary: true))
+    let first = Entry(
+      mark: mark.rawValue, order: order, place: Instance.Place(index: index ?? .min, isCanary: index == nil))
     return entries.from(first).lazy.map { $0.key }.prefix { $0.mark == mark.rawValue }
   }
 
@@ -212,12 +217,21 @@ package struct Ledger: Sendable {
     list(mark, from: rank.rawValue).lazy.prefix { $0.order == rank.rawValue }.map { $0.place }
   }
 
+  /// The indexes of the `queued` instances. Mostly they have no gap, and are not read.
+  var queuedIndexes: (gaps: [Int], rest: Range<Int>) {
+    let lowest = first(.queued)?.index ?? 0
+    let end = lowest + self[.queued]
+    let hasGap = list(.queued, from: 0, index: end).contains { _ in true }
+    return hasGap ? (places(.queued).map(\.index), 0..<0) : ([], lowest..<end)
+  }
+
   var nextWake: Timestamp? { first(.wakes).map { self[$0].wakesAt } }
 
   /// Whether an evaluation could do nothing that the queue does not wake the job for.
   package var isQuiet: Bool {
     let work: [Mark] = [
-      .due, .missing, .vacant, .prepared, .asksUpdate, .asksMove, .asksValue, .asksRemoval, .asksVolumeStandby, .wakes,
+      .due, .missing, .queued, .vacant, .prepared, .asksUpdate, .asksMove, .asksValue, .asksRemoval, .asksVolumeStandby,
+      .wakes,
       .waiting,
     ]
     return work.allSatisfy { self[$0] == 0 }

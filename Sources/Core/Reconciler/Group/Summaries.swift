@@ -92,7 +92,9 @@ extension Goal {
     guard let holder = member.liveHolder else {
       guard member.fit == .open else { return }
       switch fate(of: member) {
-      case .placed: summary[.missing] = true
+      case .placed:
+        let isAlike = spec.value.type == .service && gate == .open && !member.place.isCanary && member.copies.isEmpty
+        summary[isAlike && member.record.isUnplaced ? .queued : .missing] = true
       // Where every node has crashed, one of them has to have the canary.
       case .waits: summary[.asksUpdate] = seeksCanaries && member.holder?.version != target
       case .done: break
@@ -122,6 +124,7 @@ extension Goal {
   private func markBudget(of member: Member, _ summary: inout Summary) {
     let holder = member.liveHolder
     summary[.serving] = holder?.serves == true
+    summary[.steady] = summary[.serving] && !member.isOnTrial && holder?.stored?.value.hasTemplateTurn != true
     summary[.available] = holder?.isAvailable == true
     summary[.failing] = member.holder?.isDown == true
 
@@ -143,8 +146,7 @@ extension Goal {
     }
     summary[.down] = !summary[.available]
     summary[.downToMoves] = holder?.isAvailableToMoves != true
-    // A holder on trial may serve only because its restart has yet to begin.
-    summary[.notServing] = !summary[.serving] || member.isOnTrial
+    summary[.unsteady] = !summary[.steady]
     summary[.ticketWhileUp] = hasTicket && summary[.available]
   }
 

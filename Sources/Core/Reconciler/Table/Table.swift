@@ -179,7 +179,9 @@ extension Goal {
       let hasRelapsed = progress != nil && holder.version == target && holder.verdict == true
       record.standing = hasRelapsed ? .owed : .fallen
     }
-    if member.fit == .closed, record.standing == .owed, holder.isDown || !holder.isLive { record.standing = .fallen }
+    if member.fit == .closed, record.standing == .owed, holder.isDown || !holder.isLive {
+      record.standing = holder.isDown ? .fallen : .sound
+    }
 
     if let ticket = record.ticket, ticket.phase == .trial {
       let isRejected = holder.verdict == false && ticket.cause != .value && ticket.cause != .restart

@@ -32,6 +32,7 @@ struct InstanceWatch {
 
   mutating func note(_ changes: Changes, _ state: StateReader) {
     if let key = changes.instances?.job { note(key, state) }
+    for allocation in changes.confirmed { note(allocation.value, state) }
 
     for record in changes.records {
       switch record {

@@ -169,8 +169,7 @@ extension SchedulingRun {
 
       let isListed = position < requests.count
       guard isListed || lastPlaced == position - 1 else { return fail(name, times: total - position) }
-      var request =
-        isListed ? requests[position] : PlacementRequest(at: first.place, of: spec, groupIndex: first.groupIndex)
+      var request = requests[min(position, requests.count - 1)]
       if !isListed { request.place.index = backlog.lowerBound + position - requests.count }
       let incumbent = incumbent(of: request)
       let vacated: [Int] = requirement.distinctProperties.isEmpty ? [] : slotsOfCopies(replacedBy: request)

@@ -172,12 +172,16 @@ final class JobSurroundings: Surroundings {
     switch AllocationHealth(allocation, state).problem {
     case .crashed, .deviceFailed, .lacksDisk: return now
     case .paused: return nil
+    // Its tasks are being stopped, as when its host shuts down.
+    case .check(let check) where check.status == .pending: break
     case .check, .replacesFailing:
       if isAwaited { return nil }
       return allocation.hasVerdictOnItsRun ? now : max(allocation.latestStart, allocation.createTime) + deadline
-    // A node that is back has had no chance to report before.
-    default: return isAwaited ? nil : max(allocation.modifyTime, heardSince) + deadline
+    default: break
     }
+
+    // A node that is back has had no chance to report before.
+    return isAwaited ? nil : max(allocation.modifyTime, heardSince) + deadline
   }
 }
 

@@ -71,6 +71,7 @@ struct Ledgers: Sendable {
       }
     }
 
+    for allocation in changes.confirmed { mark(allocation.value, state) }
     for record in changes.records {
       switch record {
       case .allocation(let allocation), .allocationRemoved(let allocation): mark(allocation.value, state)

@@ -50,8 +50,8 @@ extension SchedulingRun {
     input.ledgers = ledgers
     input.latestDeployment = latestDeployment
     input.isReturn = isReturn
-    let isScaling = stored.scalingEvents.values.joined().contains { $0.createIndex == spec.value.jobModifyIndex }
-    input.isRetry = !isScaling && latestDeployment.map(state.isWorthRetrying) == true
+    input.isScaling = stored.scalingEvents.values.joined().contains { $0.createIndex == spec.value.jobModifyIndex }
+    input.isWorthRetrying = latestDeployment.map(state.isWorthRetrying) == true
     input.heldGroups = heldGroups
     input.mayPreempt = mayPreempt(spec.value)
 

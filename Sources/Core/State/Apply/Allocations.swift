@@ -51,6 +51,10 @@ extension State {
         if allocation.reportSequence != old.value.reportSequence {
           reader.allocations.set(allocation.id, Shared(allocation))
         }
+        if reader.node(allocation.nodeID)?.value.hasRebooted(sinceReport: old.value.reportSequence) == true {
+          changes.confirmed.append(old)
+          changes.jobsWithChangedContact.append(allocation.jobKey)
+        }
         continue
       }
       put(allocation, replacing: old, &changes)

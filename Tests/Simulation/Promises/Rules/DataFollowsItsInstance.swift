@@ -97,11 +97,9 @@ extension ClusterHistory {
     let wasRemoved: Bool = views(from: lastWanted, to: time).contains {
       $0.job(old.job.id).map { $0.isStopped || $0.count(of: run.start.group) <= run.start.index } ?? true
     }
-    if excuses(.secondCopy, if: isForked || new.placedBy < old.placedBy) || excuses(.scaledAway, if: wasRemoved)
-      || wasRestored(from: old.placedAfter, to: time)
-    {
-      return false
-    }
+    if excuses(.secondCopy, if: isForked || new.placedBy < old.placedBy) { return false }
+    if excuses(.scaledAway, if: wasRemoved) || wasRestored(from: old.placedAfter, to: time) { return false }
+
     // Removing `required` from the job is how an operator gives a disk up.
     let isStillRequired = views(from: new.placedBy, to: time).allSatisfy { view in
       view.job(new.job.id).map { shape(of: $0).requiresDisk } ?? true

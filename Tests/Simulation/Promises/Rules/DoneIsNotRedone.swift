@@ -4,10 +4,8 @@ extension ClusterHistory {
 
   private func repeatedWork(_ runs: [Run]) -> [Violation] {
     runs.filter { $0.outcome == .finished }.compactMap { done in
-      guard let again = runs.first(where: { $0.start.time > done.endedAt && !mayRepeat(done, as: $0) }) else {
-        return nil
-      }
-      return Violation(.workRedone, at: again.start.time, "\(again) repeats the work of \(done)")
+      let again = runs.first { $0.start.time > done.endedAt && !mayRepeat(done, as: $0) }
+      return again.map { Violation(.workRedone, at: $0.start.time, "\($0) repeats the work of \(done)") }
     }
   }
 
@@ -44,11 +42,8 @@ extension ClusterHistory {
 
     // Its poststop task waits for the next boot, so the allocation was not finished.
     let shutdowns: [Step] = steps([.shutDown], from: done.endedAt, to: done.endedAt + cluster.latency)
-    if shape(of: done).hasLifecycle,
-      excuses(.hostFailed, if: shutdowns.contains(where: { $0.node == done.start.node }))
-    {
-      return true
-    }
+    let isShutDown = shutdowns.contains { $0.node == done.start.node }
+    if excuses(.hostFailed, if: isShutDown && shape(of: done).hasLifecycle) { return true }
 
     // The servers did not have the result when they placed the second one.
     return excuses(

@@ -29,11 +29,8 @@ extension ClusterHistory {
       return Violation(.overlap, at: time, "\(new) starts while \(old) still runs")
     }
 
-    guard shape(of: old).forbidsSecondCopy,
-      !excuses(.jobStopped, if: wasCommanded([.stop], replaced, by: replacement.placedBy))
-    else {
-      return nil
-    }
+    guard shape(of: old).forbidsSecondCopy else { return nil }
+    if excuses(.jobStopped, if: wasCommanded([.stop], replaced, by: replacement.placedBy)) { return nil }
     return Violation(.overlap, at: time, "\(new) starts beside \(old), although the job waits for a silent node")
   }
 }

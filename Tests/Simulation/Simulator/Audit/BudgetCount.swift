@@ -88,6 +88,12 @@ struct BudgetCount {
     }
   }
 
+  /// Whether its node has said nothing new of it for `healthy_deadline`, although it could have.
+  private func isOverdue(_ allocation: StoredAllocation) -> Bool {
+    let heard = Timestamp(nanoseconds: (state.node(allocation.nodeID)?.value.statusUpdatedAt ?? 0) * 1_000_000_000)
+    return state.time - max(allocation.modifyTime, heard) >= .milliseconds(Int64(JobShape.healthyDeadline))
+  }
+
   func judgeSystemJob(
     takenDown: Set<AuditedInstance>, fallen: Set<AuditedInstance>, into findings: inout DecisionAudit.Findings
   ) {
@@ -104,7 +110,7 @@ struct BudgetCount {
     let down = Set(wanted.map(AuditedInstance.init)).subtracting(serving).union(stopped)
     guard down.count > maxParallel else { return }
 
-    let troubled = fallen.union(allocations.filter(\.showsFailure).map(AuditedInstance.init))
+    let troubled = fallen.union(allocations.filter { $0.showsFailure || isOverdue($0) }.map(AuditedInstance.init))
     let wereDown = down.intersection(troubled).subtracting(takenDown).subtracting(stopped)
     guard down.count - wereDown.count > maxParallel else { return findings.excuses.append(.nodeWasDown) }
 

@@ -444,6 +444,37 @@ import Testing
     #expect(web.live.last?.version == 0 && web.live.count == 3 && web.cluster.deployment("web")?.status == .failed)
   }
 
+  @Test func aScalingDoesNotRedeployWhatHasFailedAfterItsPromotion() throws {
+    var web = try ServingCluster(ServingCluster.job("a", count: 3))
+    try web.run(ServingCluster.job("b", count: 3) { $0.update?.canary = 1 })
+    try web.step()
+    var promotion = DeploymentPromotion()
+    promotion.deployment = try #require(web.cluster.deployment("web")).id
+    try web.cluster.apply(.deploymentPromotion(promotion))
+    try web.evaluate()
+    try web.cluster.setDeployment(of: "web", .failed)
+
+    var scaling = JobScaling()
+    scaling.namespace = "default"
+    scaling.jobID = "web"
+    scaling.group = "web"
+    scaling.event.count = 4
+    try web.cluster.apply(.jobScaling(scaling))
+    try web.settle()
+    #expect(web.releases.sorted() == ["a", "a", "b", "b"] && web.cluster.deployment("web")?.status == .failed)
+  }
+
+  @Test func instancesThatFoundNoNodeJoinTheDeploymentInTheirOrder() throws {
+    let job = ServingCluster.job("a", count: 5) { $0.constraints = [makeConstraint("", "distinct_hosts", "true")] }
+    var web = try ServingCluster(job, nodes: 1)
+    #expect(try web.evaluate().evaluation.queuedAllocations["web"] == 4)
+
+    try web.addNode(2)
+    try web.addNode(3)
+    #expect(try web.evaluate().evaluation.queuedAllocations["web"] == 2)
+    #expect(web.live.map(\.nameIndex) == [0, 1, 2] && Set(web.live.map(\.deploymentID)).count == 1)
+  }
+
   @Test func aFailedScalingForbidsNothing() throws {
     func job(count: Int) -> Job {
       ServingCluster.job("a", count: count) { $0.constraints = [makeConstraint("", "distinct_hosts", "true")] }
