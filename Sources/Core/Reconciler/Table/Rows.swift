@@ -45,7 +45,8 @@ extension GroupRun {
     case .decideValues(let values):
       rollout.values = values
       // The trial has had its say. Otherwise it could halt the value again after the halt's end.
-      if member.record.ticket?.cause == .value, member.holder?.stored?.value.hasTemplateTurn == false {
+      let isWitness = values.contains { $0.haltedBy == member.holder?.id }
+      if member.record.ticket?.cause == .value, isWitness || member.holder?.stored?.value.hasTemplateTurn == false {
         member.record.ticket?.counts = false
       }
       write(member)

@@ -23,13 +23,16 @@ extension Goal {
 
     let isOrderPending = order.request == status.request
     if order.verdict == .force, isOrderPending {
-      for value in order.changes { decide(ValueRollout(value, .promoted)) }
+      for value in order.changes where values.record(of: value, .resumed) == nil {
+        decide(ValueRollout(value, .promoted))
+      }
     }
 
     // A promotion ends with the next value of its source. If the promoted value is set again, it is watched like any other.
+    // Its record stays, or a holder that has yet to follow the promotion would renew it for ever.
     for value in holder.isTerminal || member.holder?.isReachable != true || status.request == 0 ? [] : status.waiting {
-      values.removeAll {
-        $0.status == .promoted && $0.candidate.source == value.source && $0.candidate.mark != value.mark
+      for old in values where old.status == .promoted && old.candidate.source == value.source {
+        if old.candidate.mark != value.mark { decide(ValueRollout(old.candidate, .resumed)) }
       }
     }
 

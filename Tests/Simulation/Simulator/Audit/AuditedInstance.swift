@@ -56,6 +56,6 @@ extension StoredAllocation {
     let hasFallenSick =
       condition.checks.first?.status == .critical && (deploymentStatus?.healthy == true || deploymentID.isNone)
     return hasFallenSick && !hasTemplateTurn
-      || taskStates.values.contains { $0.events.contains(where: \.isRestartAfterFailure) }
+      || taskStates.values.contains { $0.failed || $0.events.contains(where: \.isRestartAfterFailure) }
   }
 }

@@ -91,7 +91,7 @@ struct BudgetCount {
   /// Whether its node has said nothing new of it for `healthy_deadline`, although it could have.
   private func isOverdue(_ allocation: StoredAllocation) -> Bool {
     let heard = Timestamp(nanoseconds: (state.node(allocation.nodeID)?.value.statusUpdatedAt ?? 0) * 1_000_000_000)
-    return state.time - max(allocation.modifyTime, heard) >= .milliseconds(Int64(JobShape.healthyDeadline))
+    return state.time - max(allocation.modifyTime, heard) >= group.update?.healthyDeadline ?? .minutes(5)
   }
 
   func judgeSystemJob(
