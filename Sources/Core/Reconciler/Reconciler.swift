@@ -208,8 +208,8 @@ package final class Reconciler {
 
     repeat {
       // What the surplus gives back of the quota, the new instances may have.
-      let defersSurplus = !input.mayPreempt && groups.contains { $0.ledger[.outdated] > 0 && $0.goal.gate == .open }
-      if !defersSurplus { retireSurplus() }
+      let isUpdating = groups.contains { $0.ledger[.asksUpdate] + $0.ledger[.preparing] > 0 && $0.goal.gate == .open }
+      if !isUpdating || input.mayPreempt { retireSurplus() }
       for group in groups { group.settle() }
       if groups.contains(where: { $0.ledger[.spent] > 0 }) { outcome.failure = .unhealthy }
       writesWhenSettled = writes

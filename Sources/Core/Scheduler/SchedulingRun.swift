@@ -34,6 +34,8 @@ struct SchedulingRun {
   var distinctPlaces: DistinctPlaces?
   /// Allocations that the plan stops, those of other jobs that it preempts included.
   var stopped: Set<Identifier> = []
+  /// The allocations whose capacity a placement of the plan waits for.
+  private var awaited: Set<Identifier> = []
   /// Gangs that the plan is expected to stop, so that their capacity costs nothing more.
   var condemnedGangs: Set<JobKey> = []
   /// The allocations whose update the budget has permitted, but whose replacements have found no node.
@@ -129,6 +131,12 @@ struct SchedulingRun {
   /// Whether the job may preempt others.
   func mayPreempt(_ job: Job) -> Bool { !isProbe && PreemptionSwitch.isOn(for: job, state) }
 
+  /// The predecessor whose capacity a placement can take over. Another placement may count on what the plan stops.
+  func inheritance(of request: PlacementRequest) -> StoredAllocation? {
+    guard request.inherits, let previous = request.previous?.value, previous.holdsResources else { return nil }
+    return awaited.contains(previous.id) && !swapped.contains(previous.id) ? nil : previous
+  }
+
   var isReturn: Bool { job.map { state.isReturn($0.value, after: latestDeployment) } ?? false }
 
   // MARK: Building the plan
@@ -197,6 +205,7 @@ struct SchedulingRun {
     placement.ports = choice.granted.ports
     placement.grants = choice.granted.grants
     placement.startsAfter = choice.startsAfter
+    awaited.formUnion(choice.startsAfter)
     placement.preempted = choice.victims.map(\.value.id)
     for victim in choice.victims { preempt(victim, for: placement.id) }
     plan.placements.append(placement)

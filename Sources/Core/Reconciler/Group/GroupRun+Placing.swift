@@ -12,10 +12,9 @@ extension GroupRun {
     let missing = ledger.places(.missing).filter { !tried.contains($0) && !surplus.contains($0) }.compactMap(member)
     let vacant = ledger.places(.vacant).filter { !tried.contains($0) }.map(member(orNewAt:))
 
-    // An instance that has run goes before a new one, and a canary must not take the place that another has just left.
-    let regular = (missing.filter { $0.holder != nil } + missing.filter { $0.holder == nil }).filter {
-      !$0.place.isCanary
-    }
+    // An instance that has run goes before a new one, and none must take the place that another is just leaving.
+    func rank(_ member: Member) -> Int { member.holder.map { $0.hasEnded ? 1 : 0 } ?? 2 }
+    let regular = missing.filter { !$0.place.isCanary }.sorted { rank($0) < rank($1) }
     var canaries = goal.gate == .canaries && goal.isOnEveryNode ? goal.wantedCanaries - ledger[.begun] : 0
     for member in regular + vacant + missing.filter(\.place.isCanary) {
       // Where too few of its nodes stay, a system job proves itself on those that it moves to.

@@ -40,7 +40,7 @@ package enum Mark: UInt8, CaseIterable, Sendable {
   /// It has a copy that is to go on.
   case live
   case serving, available
-  /// It serves, and not only because its restart has yet to begin.
+  /// It serves, and not only because its restart has yet to begin or a check has no result.
   case steady
   /// Like `down`, by the `migrate` block's `health_check`, and by whether it is steady.
   case downToMoves, unsteady

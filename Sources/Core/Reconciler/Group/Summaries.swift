@@ -124,7 +124,7 @@ extension Goal {
   private func markBudget(of member: Member, _ summary: inout Summary) {
     let holder = member.liveHolder
     summary[.serving] = holder?.serves == true
-    summary[.steady] = summary[.serving] && !member.isOnTrial && holder?.stored?.value.hasTemplateTurn != true
+    summary[.steady] = summary[.serving] && !member.isOnTrial && holder?.isSteady == true
     summary[.available] = holder?.isAvailable == true
     summary[.failing] = member.holder?.isDown == true
 

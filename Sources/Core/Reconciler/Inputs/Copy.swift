@@ -41,6 +41,8 @@ package struct Copy: Sendable {
   package var provenAt: Timestamp?
   /// It serves, or lacks only the first result of a check. Stopping it may take something away.
   package var mayServe: Bool = false
+  /// Others can rely on it: its checks have passed, and it is not in a template's turn.
+  package var isSteady: Bool = false
   /// It has proven itself, and nothing has failed since. Unlike `available`, this includes a paused task.
   package var isHealthy: Bool = false
   /// It is available by the `health_check` of the `migrate` block. `condition` goes by the `update` block.

@@ -64,7 +64,7 @@ struct NodePlacement {
     let owner = run.state.disks.isEmpty ? nil : run.instance(request.nameIndex, of: group, on: node.value.id)
     if let owner { run.use.freeKeptDisk(of: owner, run.state) }
 
-    let held = predecessor.flatMap { $0.value.holdsResources ? $0.value : nil }
+    let held = run.inheritance(of: request)
     guard let (choice, free) = room(on: slot, for: requirement, of: job, replacing: held, run, &random) else {
       return waiting.append((slot, request, lacksVolume: false))
     }

@@ -318,9 +318,7 @@ extension SchedulingRun {
   private func incumbent(of request: PlacementRequest) -> GroupRanking.Incumbent? {
     // A probe counts the room of batch work as free already.
     if isProbe, job?.value.type == .batch { return nil }
-    guard request.inherits, let previous = request.previous?.value,
-      previous.holdsResources, let slot = columns.slot(of: previous.nodeID)
-    else { return nil }
+    guard let previous = inheritance(of: request), let slot = columns.slot(of: previous.nodeID) else { return nil }
     return GroupRanking.Incumbent(
       slot: slot, allocation: previous, isCounted: present.contains(previous.id),
       isPreferred: request.prefersPreviousNode)

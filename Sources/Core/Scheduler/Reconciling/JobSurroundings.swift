@@ -130,6 +130,7 @@ final class JobSurroundings: Surroundings {
     let isDeployed = state.deployment(allocation.deploymentID)?.value.isActive == true
     let isInDoubt = isAboutToRestart || isInTurn || isDeployed && verdict != true
     copy.mayServe = availability.mayServe
+    copy.isSteady = availability.serves && !allocation.hasTemplateTurn
 
     if isAboutToRestart {
       copy.condition = .starting

@@ -60,7 +60,9 @@ struct BudgetCount {
   }
 
   func judgeService(into findings: inout DecisionAudit.Findings) {
-    let live = allocations.filter { !$0.isTerminal } + victims
+    // A disconnected instance whose second copy waits for capacity fits nowhere either.
+    let isQueued = state.job(victims[0].jobKey)?.queued[group.name] ?? 0 > 0 && group.disconnect?.replace != false
+    let live = allocations.filter { !$0.isTerminal && !(isQueued && $0.clientStatus == .unknown) } + victims
     let deployment = state.currentDeployment(ofJob: victims[0].jobKey)
     let isUpdating = deployment?.status == .running && deployment?.taskGroups[group.name]?.awaitsPromotion == false
     let delayed = allocations.filter {
@@ -72,9 +74,9 @@ struct BudgetCount {
     // A higher count holds once the update has reached an instance.
     let count = min(group.count ?? 1, reachedCount)
 
-    // An instance that has proven itself is given up only for others that have.
+    // An instance that has proven itself is given up only for others that have. An update in place ends the proof.
     let areProven = victims.allSatisfy {
-      $0.deploymentStatus?.healthy == true && !$0.showsFailure && !$0.condition.isVerifying
+      state.allocation($0.id)?.value.deploymentStatus?.healthy == true && !$0.showsFailure && !$0.condition.isVerifying
     }
     let remaining = areProven ? judged.count : serving.count
     guard remaining < count - maxParallel else { return }

@@ -86,19 +86,18 @@ struct DecisionAudit {
   ) {
     var stopped: [StoredAllocation] = []
 
-    for change in plan.changes {
-      guard let old = before.allocation(change.id)?.value, let new = after.allocation(change.id)?.value else {
-        continue
-      }
+    for change in plan.changes where change.desiredStatus ?? .run != .run {
+      guard let old = before.allocation(change.id)?.value else { continue }
+
       // The state does not say who has forced a move. The rule that watches the tasks knows the drains' deadlines.
       let mayBeForcedByDrain = old.isForcedToMove && !old.hasSwitchingVolume(in: before)
-      if new.isServerTerminal, !mayBeForcedByDrain { findings.judged.append(old.id) }
+      if !mayBeForcedByDrain { findings.judged.append(old.id) }
 
       // After `job stop` no node serves, so no earlier rollout is to blame for a node that does not come up.
       if change.stopReason == .jobStopped, before.job(old.jobKey)?.isStopped != false {
         takenDown.remove(AuditedInstance(old))
       }
-      guard old.isServing(in: before), !old.isExtraCanary, new.isServerTerminal else { continue }
+      guard old.isServing(in: before), !old.isExtraCanary else { continue }
 
       if let excuse = Self.excuse(for: change, of: old, by: plan, in: before) {
         findings.excuses.append(excuse)

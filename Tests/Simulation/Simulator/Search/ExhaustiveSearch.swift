@@ -34,7 +34,11 @@ package struct ExhaustiveSearch {
     let remaining = depth - start.events.count - 1
     assert(remaining >= 0)
 
-    for event in start.cluster.possibleEvents(areLast: remaining == 0) {
+    let policy = start.cluster.setup.policy
+    let needsFeature = remaining == 0 && !start.events.contains(where: policy.matters)
+
+    for event in start.cluster.possibleEvents(areLast: remaining == 0) where !needsFeature || policy.matters(to: event)
+    {
       var branch: Branch = (start.cluster, start.events + [event])
       branch.cluster.violations = []
       branch.cluster.play(event)

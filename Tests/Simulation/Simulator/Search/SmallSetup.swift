@@ -8,6 +8,17 @@ package final class SmallSetup: CustomStringConvertible {
   /// The job's type, its `update` block, and a feature that brings further events.
   package enum Policy: String, CaseIterable, Sendable {
     case rolling, canary, autoRevert, system, systemCanary, templates, systemTemplates, disconnect, restart
+
+    /// A history without any such event is also one of `rolling` or `system`, and is not played to its end again.
+    func matters(to event: SmallEvent) -> Bool {
+      switch (self, event) {
+      case (.rolling, _), (.system, _): true
+      case (.canary, .submit), (.canary, .scale), (.systemCanary, .submit): true
+      case (.autoRevert, .submit), (.autoRevert, .scale): true
+      case (.templates, .setValue), (.systemTemplates, .setValue), (.disconnect, .lose), (.restart, .restart): true
+      default: false
+      }
+    }
   }
 
   package static let mostNodes: Int = 3
