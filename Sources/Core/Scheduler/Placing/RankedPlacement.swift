@@ -173,8 +173,7 @@ extension SchedulingRun {
 
       let isListed = position < requests.count
       guard isListed || lastPlaced == position - 1 else { return fail(name, times: total - position) }
-      var request =
-        isListed ? requests[position] : PlacementRequest(at: first.place, of: spec, groupIndex: first.groupIndex)
+      var request = requests[min(position, requests.count - 1)]
       if !isListed { request.place.index = backlog.lowerBound + position - requests.count }
       let incumbent = incumbent(of: request)
       let vacated: [Int] = requirement.distinctProperties.isEmpty ? [] : slotsOfCopies(replacedBy: request)
@@ -324,9 +323,7 @@ extension SchedulingRun {
   private func incumbent(of request: PlacementRequest) -> GroupRanking.Incumbent? {
     // A probe counts the room of batch work as free already.
     if isProbe, job?.value.type == .batch { return nil }
-    guard request.inherits, let previous = request.previous?.value,
-      previous.holdsResources, let slot = columns.slot(of: previous.nodeID)
-    else { return nil }
+    guard let previous = inheritance(of: request), let slot = columns.slot(of: previous.nodeID) else { return nil }
     return GroupRanking.Incumbent(
       slot: slot, allocation: previous, isCounted: present.contains(previous.id),
       isPreferred: request.prefersPreviousNode)

@@ -60,7 +60,9 @@ struct BudgetCount {
   }
 
   func judgeService(into findings: inout DecisionAudit.Findings) {
-    let live = allocations.filter { !$0.isTerminal } + victims
+    // A disconnected instance whose second copy waits for capacity fits nowhere either.
+    let isQueued = state.job(victims[0].jobKey)?.queued[group.name] ?? 0 > 0 && group.disconnect?.replace != false
+    let live = allocations.filter { !$0.isTerminal && !(isQueued && $0.clientStatus == .unknown) } + victims
     let deployment = state.currentDeployment(ofJob: victims[0].jobKey)
     let isUpdating = deployment?.status == .running && deployment?.taskGroups[group.name]?.awaitsPromotion == false
     let delayed = allocations.filter {
@@ -72,9 +74,9 @@ struct BudgetCount {
     // A higher count holds once the update has reached an instance.
     let count = min(group.count ?? 1, reachedCount)
 
-    // An instance that has proven itself is given up only for others that have.
+    // An instance that has proven itself is given up only for others that have. An update in place ends the proof.
     let areProven = victims.allSatisfy {
-      $0.deploymentStatus?.healthy == true && !$0.showsFailure && !$0.condition.isVerifying
+      state.allocation($0.id)?.value.deploymentStatus?.healthy == true && !$0.showsFailure && !$0.condition.isVerifying
     }
     let remaining = areProven ? judged.count : serving.count
     guard remaining < count - maxParallel else { return }
@@ -86,6 +88,12 @@ struct BudgetCount {
     } else {
       findings.excuses.append(.unplacedInstance)
     }
+  }
+
+  /// Whether its node has said nothing new of it for `healthy_deadline`, although it could have.
+  private func isOverdue(_ allocation: StoredAllocation) -> Bool {
+    let heard = Timestamp(nanoseconds: (state.node(allocation.nodeID)?.value.statusUpdatedAt ?? 0) * 1_000_000_000)
+    return state.time - max(allocation.modifyTime, heard) >= group.update?.healthyDeadline ?? .minutes(5)
   }
 
   func judgeSystemJob(
@@ -104,7 +112,7 @@ struct BudgetCount {
     let down = Set(wanted.map(AuditedInstance.init)).subtracting(serving).union(stopped)
     guard down.count > maxParallel else { return }
 
-    let troubled = fallen.union(allocations.filter(\.showsFailure).map(AuditedInstance.init))
+    let troubled = fallen.union(allocations.filter { $0.showsFailure || isOverdue($0) }.map(AuditedInstance.init))
     let wereDown = down.intersection(troubled).subtracting(takenDown).subtracting(stopped)
     guard down.count - wereDown.count > maxParallel else { return findings.excuses.append(.nodeWasDown) }
 
