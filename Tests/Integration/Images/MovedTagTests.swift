@@ -118,7 +118,7 @@ import Testing
     }
   }
 
-  @Test func aLaunchFollowsTheTagButDoesNotNeedTheRegistry() async throws {
+  @Test func theLaunchesOfOneVersionAskTheRegistryOnce() async throws {
     try await Scratch.with { scratch in
       let app = try await App(scratch, tag: "prod")
       var seen: [String] = []
@@ -130,6 +130,8 @@ import Testing
       try await app.submit(version: 0, isBatch: true)
       #expect(try await launch() == "first")
       try await app.push("second")
+      #expect(try await launch() == "first")
+      try await app.submit(version: 1, isBatch: true)
       #expect(try await launch() == "second")
       try await app.registry.setSilent(true)
       #expect(try await launch() == "second")

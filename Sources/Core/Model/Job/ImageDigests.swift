@@ -29,7 +29,7 @@ public struct ImageHistory: Record {
   public var digests: [String: String] = [:]
   /// Whether `digests` are those of an earlier version, which this one repeats after a stop or with another count.
   public var isRepeated: Bool = false
-  /// For a launch, the index of the parent's version that it was made from; otherwise 0.
+  /// For a launch, the index of its parent's current version; otherwise 0.
   public var parentIndex: UInt64 = 0
 
   /// Every field at its default: zero, empty or absent.

@@ -72,9 +72,8 @@ extension StateReader {
     var history = ImageHistory()
     let parent: Job? = spec.parentID.flatMap { job(JobKey(allocation.jobKey.namespace, $0))?.spec.value }
     if let parent, parent.launchesChildren {
-      // A version that is younger than the launch is not the one that it was made from.
-      guard let index = parent.jobModifyIndex, index < spec.createIndex ?? 0 else { return nil }
-      history.parentIndex = index
+      // It may be younger than the launch. An answer of the registry that is new enough for it is so for the launch too.
+      history.parentIndex = parent.jobModifyIndex ?? 0
       return history
     }
 

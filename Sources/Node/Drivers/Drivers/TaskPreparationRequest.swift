@@ -15,12 +15,14 @@ public struct TaskPreparationRequest: Sendable {
   public var digests: [String: String] = [:]
   /// What tags have stood for in this job version.
   public var earlierDigests: [String: String] = [:]
-  /// What they stood for before the job was stopped or scaled, or in an earlier launch.
+  /// What they stood for before the job was stopped or scaled.
   public var repeatedDigests: [String: String] = [:]
   /// Whether a version asks the registry for every tag. Otherwise it asks only for `latest`.
   public var refreshesAllTags: Bool = false
-  /// Grows with each version of a service or system job; 0 for batch work, whose many launches share their pulls.
+  /// The log index of the job's version, or for a launch of its parent's. 0 for other batch jobs, which share their pulls.
   public var generation: UInt64 = 0
+  /// Whether `generation` is a parent's. Its launches count as one version, however many there are.
+  public var isLaunch: Bool = false
   /// Whether a digest that the registry has dropped is an error. Otherwise the tag is pulled.
   public var insistsOnDigest: Bool = false
   /// Where a pull may connect; nil for anywhere.

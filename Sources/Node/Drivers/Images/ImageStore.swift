@@ -39,8 +39,7 @@ public final class ImageStore: Sendable {
         if request.policy != .always, let id = catalog.index.withLock({ $0.loadedImage(for: request.reference) }) {
           return try catalog.lease(id, to: holder)
         }
-        guard request.policy == .ifMissing, let name = try CachedName(request, catalog, settings), name.isAllowed
-        else { return nil }
+        guard let name = try CachedName(request, catalog, settings), name.suffices else { return nil }
         return try catalog.lease(name.id, to: holder)
       }
       if let cached { return cached }
@@ -86,6 +85,8 @@ public final class ImageStore: Sendable {
       }
       guard let id = found?.id, var name = found?.name else { return }
       name.name = request.reference.description
+      // The registry was not asked about the tag.
+      name.generation = 0
       try catalog.setName(name, of: id)
     }
     return image

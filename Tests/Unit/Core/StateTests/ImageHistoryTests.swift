@@ -65,7 +65,7 @@ import Testing
     #expect(history == nil)
   }
 
-  @Test mutating func aLaunchNamesOnlyTheVersionThatItWasMadeFrom() throws {
+  @Test mutating func aLaunchNamesItsParentsCurrentVersion() throws {
     job.type = .batch
     job.parameterizedJob = ParameterizedJobConfig()
     try cluster.register(job)
@@ -81,6 +81,6 @@ import Testing
 
     job.taskGroups[0].tasks[0].env["V"] = "2"
     try cluster.register(job)
-    #expect(try lastHistory() == nil)
+    #expect(try lastHistory()?.parentIndex == cluster.index)
   }
 }

@@ -113,6 +113,7 @@ public struct ContainerDriver: SupervisedDriver {
     // People deploy `latest` by stopping and starting its job, so that start must not succeed with the old image.
     request.fallbackDigest = task.earlierDigests[name] ?? (isLatest ? nil : task.repeatedDigests[name])
     request.generation = task.generation
+    request.reusesAnswer = task.isLaunch && !isLatest
     let image: Image = try await images.pull(request, holder: holder) { progress($0.description) }
     guard request.reference.digest == nil else { return nil }
     return await images.digest(of: image, taggedAs: request.reference).map { TaggedImage(name: name, digest: $0) }

@@ -23,6 +23,8 @@ public struct PullRequest: Sendable {
   public var fallbackDigest: String?
   /// Only callers with the same number share a pull, because one that is under way may have read the tag before a push.
   public var generation: UInt64 = 0
+  /// Whether a refresh is spared if the registry has named the cached image for this generation or a later one.
+  public var reusesAnswer: Bool = false
   /// The task's own; nil for those of the node.
   public var credentials: RegistryCredentials?
   /// Whether to go on without credentials when they cannot be read or are refused.

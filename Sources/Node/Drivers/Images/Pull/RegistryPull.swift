@@ -9,6 +9,8 @@ struct CachedName: Sendable {
   let digest: String
   /// Whether the requester has proven before that the registry serves it to them.
   let isAllowed: Bool
+  /// Whether the request takes it without asking the registry.
+  let suffices: Bool
 
   /// Blocks.
   init?(_ request: PullRequest, _ catalog: Catalog, _ settings: ImageStoreSettings) throws {
@@ -27,6 +29,10 @@ struct CachedName: Sendable {
     } else {
       isAllowed = false
     }
+
+    let isAnswered: Bool =
+      request.policy == .refresh && request.reusesAnswer && found.name.generation >= request.generation
+    suffices = isAllowed && (request.policy == .ifMissing || isAnswered)
   }
 }
 
@@ -59,7 +65,7 @@ struct RegistryPull: Sendable {
   func run() async throws -> String {
     let cached = try await blocking { try CachedName(request, assembly.catalog, assembly.settings) }
     // Another pull may have ended since the caller looked.
-    if let cached, cached.isAllowed, request.policy == .ifMissing { return cached.id }
+    if let cached, cached.suffices { return cached.id }
 
     let fallback: String? = try await fallbackImage()
     var failures: [ImageError] = []
@@ -139,7 +145,7 @@ struct RegistryPull: Sendable {
     let proof = await blobs.isPublic ? Grant.everybody : grant
     let name = NameRecord(
       name: request.reference.description, digest: digest,
-      grants: [request.verifiesTLS ? proof : Grant.unverified(proof)])
+      grants: [request.verifiesTLS ? proof : Grant.unverified(proof)], generation: request.generation)
     try await blocking { try assembly.catalog.setName(name, of: id) }
     return id
   }

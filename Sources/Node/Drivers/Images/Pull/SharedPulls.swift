@@ -14,10 +14,12 @@ final class SharedPulls: Sendable {
     let verifiesTLS: Bool
     let fallbackDigest: String?
     let generation: UInt64
+    let reusesAnswer: Bool
 
     init(_ request: PullRequest) {
       fallbackDigest = request.fallbackDigest
       generation = request.policy == .ifMissing ? 0 : request.generation
+      reusesAnswer = request.reusesAnswer
       (reference, policy, credentials) = (request.reference, request.policy, request.credentials)
       (ignoresAuthFailure, verifiesTLS) = (request.ignoresAuthFailure, request.verifiesTLS)
     }

@@ -102,6 +102,7 @@ final class Catalog: Sendable {
       if let old = index.image(named: name.name), var record = index.images[old.id]?.record {
         if old.id == id {
           name.grants = (old.name.grants.filter { !name.grants.contains($0) } + name.grants).suffix(Self.mostGrants)
+          name.generation = max(name.generation, old.name.generation)
           if name == old.name { return }
         } else {
           record.names.removeAll { $0.name == name.name }

@@ -30,11 +30,14 @@ struct NameRecord: Record {
   var digest: String = ""
   /// Who has pulled it under this name: values of `Grant`.
   var grants: [String] = []
+  /// The highest `PullRequest.generation` for which the registry has given this answer.
+  var generation: UInt64 = 0
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Name", &name)
     v.field(2, "Digest", &digest)
     v.field(3, "Grants", &grants)
+    v.field(4, "Generation", &generation, .omitEmpty)
   }
 }
 

@@ -346,6 +346,26 @@ import Testing
     #expect(ContinuousClock.now - began < .seconds(25))
   }
 
+  @Test func anAnswerIsReusedUpToItsGeneration() async throws {
+    let setup = try Setup()
+    var request = try setup.registry.add("app", tag: "prod", layers: [layer])
+    request.policy = .refresh
+    request.reusesAnswer = true
+    request.generation = 7
+    let first = try await setup.pull(request)
+
+    try setup.registry.add("app", tag: "prod", layers: [layer, tar()])
+    let asked = setup.registry.requests.count
+    for generation: UInt64 in [7, 6] {
+      request.generation = generation
+      #expect(try await setup.pull(request).id == first.id)
+    }
+    #expect(setup.registry.requests.count == asked)
+
+    request.generation = 8
+    #expect(try await setup.pull(request).layers.count == 2)
+  }
+
   @Test func theCacheIsUsedAsThePolicySays() async throws {
     let setup = try Setup()
     var request = try setup.registry.add("app", tag: "latest", layers: [layer])

@@ -112,9 +112,13 @@ final class DriverHook: TaskHook {
     request.digests = context.plan.imageDigests
     request.earlierDigests = versions.digests(of: context.plan)
     if !state.name.isEmpty { request.earlierDigests[state.name] = state.digest }
-    request.repeatedDigests = versions.repeatedDigests(of: context.plan)
     request.refreshesAllTags = context.plan.job.hasSafeDefaults
-    if context.plan.job.isLongRunning { request.generation = context.plan.job.jobModifyIndex ?? 0 }
+
+    let history: ImageHistory = context.plan.allocation.imageHistory ?? ImageHistory()
+    request.repeatedDigests = history.digests
+    request.isLaunch = history.parentIndex != 0
+    request.generation = context.plan.job.isLongRunning ? context.plan.job.jobModifyIndex ?? 0 : history.parentIndex
+
     request.dialGuard = context.dialGuard(for: .image)
     request.isStrict = context.plan.namespace.isStrict
     request.insistsOnDigest =

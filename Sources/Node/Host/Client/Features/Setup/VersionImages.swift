@@ -10,12 +10,11 @@ internal import Workload
 final class VersionImages: Sendable {
   private struct Version: Hashable {
     let namespace: String?
-    var jobID: String
+    let jobID: String
     /// A version may replace one group and update another in place, which keeps its older image.
     let group: String
     /// Unlike the version's number, it is not used again after a purge.
-    var index: UInt64
-    var isParent: Bool = false
+    let index: UInt64
 
     init(_ plan: AllocationPlan) {
       namespace = plan.job.namespace
@@ -23,20 +22,6 @@ final class VersionImages: Sendable {
       group = plan.group.name
       index = plan.job.jobModifyIndex ?? 0
     }
-
-    /// The version that a launch was made from.
-    init?(parentOf plan: AllocationPlan) {
-      guard let parentID = plan.job.parentID, let parentIndex = plan.allocation.imageHistory?.parentIndex,
-        parentIndex != 0
-      else { return nil }
-      self.init(plan)
-      jobID = parentID
-      index = parentIndex
-      isParent = true
-    }
-
-    /// The lowest is forgotten first. A parent is older than its many launches, and must outlast them.
-    var rank: (Int, UInt64) { (isParent ? 1 : 0, index) }
   }
 
   private static let mostVersions: Int = 4096
@@ -46,11 +31,9 @@ final class VersionImages: Sendable {
   func record(_ image: TaggedImage, of plan: AllocationPlan) {
     known.withLock { digests in
       digests[Version(plan), default: [:]][image.name] = image.digest
-      if let parent = Version(parentOf: plan) { digests[parent, default: [:]][image.name] = image.digest }
+      guard digests.count > Self.mostVersions else { return }
 
-      while digests.count > Self.mostVersions, let oldest = digests.keys.min(by: { $0.rank < $1.rank }) {
-        digests[oldest] = nil
-      }
+      if let oldest = digests.keys.min(by: { $0.index < $1.index }) { digests[oldest] = nil }
     }
   }
 
@@ -59,11 +42,5 @@ final class VersionImages: Sendable {
     let own: [String: String] = known.withLock { $0[Version(plan)] ?? [:] }
     guard let history = plan.allocation.imageHistory, !history.isRepeated else { return own }
     return own.merging(history.digests) { own, _ in own }
-  }
-
-  /// Those of the version that the plan's repeats, or of an earlier launch of the same parent.
-  func repeatedDigests(of plan: AllocationPlan) -> [String: String] {
-    if let parent = Version(parentOf: plan) { return known.withLock { $0[parent] ?? [:] } }
-    return plan.allocation.imageHistory?.digests ?? [:]
   }
 }
