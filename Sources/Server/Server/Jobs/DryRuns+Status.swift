@@ -14,7 +14,7 @@ extension DryRuns {
   /// - Throws: `.invalid` if the task is cancelled.
   public func health(of jobs: [StoredJob], in state: StateReader) async throws(ServerError) -> [JobHealth] {
     let version: StatusCache.Version = version(at: state.statusIndex)
-    let known: [JobHealth?] = knownHealth(of: jobs, at: version)
+    let known: [JobHealth?] = knownHealth(of: jobs, in: state, at: version)
     let unknown: [StoredJob] = zip(jobs, known).compactMap { job, health in health == nil ? job : nil }
     if unknown.isEmpty { return known.compactMap { $0 } }
 
@@ -27,6 +27,9 @@ extension DryRuns {
       }
     }
     statuses.keep(.init(health: judged), at: version)
+    for job in unknown {
+      if let health = judged[job.key] { statuses.keepShortage(health, of: job, in: state, at: version) }
+    }
 
     let all: [JobHealth] = zip(jobs, known).compactMap { job, health in health ?? judged[job.key] }
     assert(all.count == jobs.count, "a run that is cancelled throws")
@@ -57,9 +60,10 @@ extension DryRuns {
     .init(index: index, isLeading: raftStatus.isLeading, time: now)
   }
 
-  private func knownHealth(of jobs: [StoredJob], at version: StatusCache.Version) -> [JobHealth?] {
+  private func knownHealth(of jobs: [StoredJob], in state: StateReader, at version: StatusCache.Version) -> [JobHealth?]
+  {
     let health: [JobKey: JobHealth] = statuses.answers(at: version).health
-    return jobs.map { health[$0.key] }
+    return jobs.map { health[$0.key] ?? statuses.shortage(of: $0, in: state, at: version) }
   }
 
   private static func judge(_ jobs: [StoredJob], in state: StateReader, _ waits: WaitReport, shouldStop: () -> Bool)

@@ -6,8 +6,8 @@ public import State
 
 /// Keeps what was worked out about the newest state, so that polling a quiet cluster does not run the scheduler.
 ///
-/// Why a job waits depends on every other job and node, so nothing is invalidated selectively: the answers belong to one
-/// `statusIndex`, and the first answer about a later index drops them all. They hold no table of the state.
+/// Why a job waits can depend on every other job and node, so the answers belong to one `statusIndex`, and the first answer about
+/// a later index drops them. Only a plain lack of nodes outlasts the writes of other jobs. No answer holds a table of the state.
 final class StatusCache: Sendable {
   /// Fair share and backfill also move with the clock. The queue retries its parked jobs as often.
   static let longestAge: Nanoseconds = .minutes(1)
@@ -19,10 +19,12 @@ final class StatusCache: Sendable {
     let isLeading: Bool
     let time: Timestamp
 
-    fileprivate func serves(_ asked: Version) -> Bool {
+    fileprivate func serves(_ asked: Version) -> Bool { index == asked.index && isRecent(at: asked) }
+
+    fileprivate func isRecent(at asked: Version) -> Bool {
       // The clock may have been set in either direction.
       let age: Nanoseconds = max(asked.time - time, time - asked.time)
-      return index == asked.index && isLeading == asked.isLeading && age < longestAge
+      return isLeading == asked.isLeading && age < longestAge
     }
   }
 
@@ -47,7 +49,14 @@ final class StatusCache: Sendable {
     }
   }
 
+  /// The health of jobs that only lack nodes, each with the index at which it was judged.
+  private struct Shortages {
+    var since: Version?
+    var byJob: [JobKey: (health: JobHealth, index: UInt64)] = [:]
+  }
+
   private let contents: Mutex<Contents> = .init(Contents())
+  private let shortages: Mutex<Shortages> = .init(Shortages())
 
   /// How many answers have had to be worked out.
   var misses: Int { contents.withLock { $0.misses } }
@@ -67,6 +76,26 @@ final class StatusCache: Sendable {
     }
   }
 
+  /// Keeps the health of a job beyond its version, if no other job has a say in it.
+  func keepShortage(_ health: JobHealth, of job: StoredJob, in state: StateReader, at version: Version) {
+    let codes: [WaitCode] = health.groups.map(\.waitReason).filter { !$0.isZero }
+    guard !codes.isEmpty, codes.allSatisfy({ $0 == .resources || $0 == .constraints }),
+      job.spec.value.parentKey == nil, job.spec.value.usedNames.isEmpty, state.quotaName(of: job.key.namespace) == nil
+    else { return }
+
+    shortages.withLock { kept in
+      if kept.since?.isRecent(at: version) != true { kept = Shortages(since: version) }
+      kept.byJob[job.key] = (health, version.index)
+    }
+  }
+
+  /// Returns what `keepShortage` has kept, unless the job or the cluster has changed since.
+  func shortage(of job: StoredJob, in state: StateReader, at version: Version) -> JobHealth? {
+    let kept = shortages.withLock { $0.since?.isRecent(at: version) == true ? $0.byJob[job.key] : nil }
+    guard let kept, kept.index <= version.index, state.placementIndex(of: job) <= kept.index else { return nil }
+    return kept.health
+  }
+
   /// Returns the scheduler's answers, which all views of a version fill and read together.
   func waits(at version: Version) -> WaitReport.Answers {
     contents.withLock { $0.advance(to: version) ? $0.waits : WaitReport.Answers() }
@@ -77,6 +106,16 @@ extension StateReader {
   /// Locks and logins write to these all the time, and no status reads them. Any other table counts, and so will a new one.
   private static let tablesBesideStatuses: Set<Table> = [.variables, .aclTokens, .oneTimeTokens]
   private static let statusTables: [Table] = Table.allCases.filter { !tablesBesideStatuses.contains($0) }
+  private static let tablesOfJobs: Set<Table> = [.jobs, .jobVersions, .jobSummaries, .evaluations, .deployments]
+  private static let clusterTables: [Table] = statusTables.filter { !tablesOfJobs.contains($0) }
+
+  /// The index of the last entry that has changed the job, or the nodes, their load or their rules.
+  fileprivate func placementIndex(of job: StoredJob) -> UInt64 {
+    var newest: UInt64 = max(restoredAt, job.modifyIndex, job.summaryIndex)
+    for table in Self.clusterTables { newest = max(newest, lastChange(of: table)) }
+    for evaluation in evaluations(ofJob: job.key) { newest = max(newest, evaluation.value.modifyIndex) }
+    return max(newest, latestDeployment(ofJob: job.key)?.value.modifyIndex ?? 0)
+  }
 
   /// The index of the last entry that may have changed the status of any job.
   public var statusIndex: UInt64 {

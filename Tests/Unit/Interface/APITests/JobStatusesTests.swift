@@ -33,7 +33,7 @@ import Testing
     // The leader may write an entry of its own between two requests. The count then begins again.
     var misses: [Int] = []
     try await until("the state has stood still for six requests") {
-      try #require(try await api.ask(.put, "/v1/job/a/evaluate", "{}").status == 200)
+      try #require(try await api.ask(.put, "/v1/namespace/n", #"{"Name": "n"}"#).status == 200)
       let index = api.server.reader.statusIndex
       misses = []
       for path in [page, page, page + "&pretty", "/v1/jobs/health", "/v1/jobs/health", "/v1/job/a/health"] {
@@ -52,6 +52,29 @@ import Testing
     let stopped = try await api.get(page).json.arrayValue?.first { $0["ID"] == "e" }
     #expect(stopped?["Stop"] == true)
     #expect(stopped?["Health"]?["Status"] == "stopped")
+    try await api.remove()
+  }
+
+  @Test func aLackOfNodesOutlastsOnlyTheWritesOfOtherJobs() async throws {
+    let api = try await TestAPI()
+    for name in ["a", "b"] { try await api.register(name) }
+
+    func judgements(after path: String, _ body: String = "{}") async throws -> Int {
+      try await until("the job is blocked") {
+        try await api.get("/v1/job/a/health").json["WaitReason"] == "constraints"
+      }
+      try #require(try await api.ask(.put, path, body).status == 200)
+
+      let before = api.server.dryRuns.statuses.misses
+      _ = try await api.get("/v1/job/a/health")
+      return api.server.dryRuns.statuses.misses - before
+    }
+
+    // The leader may write an entry of its own in between.
+    try await until("another job's write costs nothing") { try await judgements(after: "/v1/job/b/evaluate") == 0 }
+    #expect(try await judgements(after: "/v1/job/a/evaluate") == 1)
+    #expect(try await judgements(after: "/v1/operator/scheduler/configuration", #"{"PauseEvalBroker": true}"#) == 1)
+    #expect(try await api.get("/v1/job/a/health").json["WaitReason"] == "scheduler-paused")
     try await api.remove()
   }
 
