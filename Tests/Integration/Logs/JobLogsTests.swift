@@ -43,6 +43,13 @@ import Testing
       try await until("a parent shows its launches", every: .milliseconds(200)) {
         try await agent.succeeds("job", "logs", "-no-prefix", "each") == "launched\n"
       }
+
+      let launches = try Self.follow(agent, "-no-prefix each")
+      try await until("the first launch is printed") { HostProcess.text(launches) == "launched\n" }
+      try await agent.succeeds("job", "dispatch", "-detach", "each")
+      try await until("a later launch is followed") { HostProcess.text(launches) == "launched\nlaunched\n" }
+      try await agent.succeeds("job", "stop", "-detach", "each")
+      try await until("it ends with the parent") { HostProcess.text(launches).hasSuffix("exit 0\n") }
     }
   }
 

@@ -22,16 +22,27 @@ struct PollPacer {
   /// The time since the command began to wait.
   var waited: Nanoseconds { Nanoseconds(Clock.monotonicNanoseconds - began) }
 
-  mutating func pause() {
+  /// - Parameter untilWrite: for an answer that does not change with the time. The pause then lasts while the state stands still.
+  mutating func pause(untilWrite: Bool = false) {
     let shortest = min(max(waited.count / Self.shareOfWait, Self.pauses.lowerBound), Self.pauses.upperBound)
     let earliestEnd = Clock.monotonicNanoseconds + shortest
 
-    if canBlock, shortest < Self.pauses.upperBound {
-      // Nomad lacks the route. Any other failure is left to the command's own next request.
-      let answer: (value: JSONValue, index: UInt64)? = try? client.blockingShortly("/v1/status/indexes", after: index)
-      canBlock = answer != nil
-      index = answer?.index ?? 0
+    if untilWrite || canBlock && shortest < Self.pauses.upperBound {
+      let next: UInt64? = client.waitForWrite(after: index, shortly: !untilWrite)
+      canBlock = next != nil
+      index = next ?? 0
     }
     Clock.sleep(nanoseconds: max(earliestEnd - Clock.monotonicNanoseconds, 0))
+  }
+}
+
+extension APIClient {
+  /// Waits until any table has changed after `index`, or for some time.
+  /// - Returns: the new index. Nil on Nomad, which lacks the route, and after a failure, which the next request will report.
+  func waitForWrite(after index: UInt64, shortly: Bool = false) -> UInt64? {
+    let path: String = "/v1/status/indexes"
+    let answer: (value: JSONValue, index: UInt64)? =
+      shortly ? try? blockingShortly(path, after: index) : try? blocking(path, after: index)
+    return answer?.index
   }
 }

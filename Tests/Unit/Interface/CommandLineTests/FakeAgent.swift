@@ -107,14 +107,16 @@ final class FakeAgent: Sendable {
 let testNow: Int64 = 1_784_810_125_000_000_000
 
 /// Runs the program on a thread of its own: it blocks.
-func runTool(_ arguments: [String], environment: [String: String] = [:]) async -> FakeAgent.Outcome {
+func runTool(_ arguments: [String], environment: [String: String] = [:], offline: ModelOnlyTools = .init()) async
+  -> FakeAgent.Outcome
+{
   _ = coordinatedUniversalTime
   return await withCheckedContinuation { continuation in
     let thread = Thread {
       let captured = CapturedOutput()
       let status = Tool(
         commands: CommandRegistry.commands(forFirstWord: arguments.first), environment: environment, clock: { testNow },
-        offline: ModelOnlyTools(), sink: { bytes, descriptor in captured.append(bytes, descriptor) }
+        offline: offline, sink: { bytes, descriptor in captured.append(bytes, descriptor) }
       ).run(arguments)
       continuation.resume(
         returning: FakeAgent.Outcome(

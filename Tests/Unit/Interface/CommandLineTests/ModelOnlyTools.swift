@@ -5,7 +5,10 @@ import TestKit
 
 /// Validates jobs by the model's rules alone, and opens no server's files. The integration tests have the real tools.
 struct ModelOnlyTools: OfflineTools {
-  private let refusal: Failure = Failure("these tests have no server's files")
+  /// What every snapshot file contains; nil if none can be opened.
+  var snapshot: [UInt8]?
+
+  private var refusal: Failure { Failure("these tests have no server's files") }
 
   func validate(_ given: Job) -> (problems: [String], warnings: [String]) {
     var job = given
@@ -15,8 +18,18 @@ struct ModelOnlyTools: OfflineTools {
     return (findings.errors.map(\.description), findings.warnings.map(\.description))
   }
 
-  func inspectSnapshot(_ path: String, passphrase: [UInt8]?) throws -> SnapshotInspection { throw refusal }
-  func snapshotBytes(_ path: String, from offset: UInt64, count: Int) throws -> [UInt8] { throw refusal }
+  func inspectSnapshot(_ path: String, passphrase: [UInt8]?) throws -> SnapshotInspection {
+    guard let snapshot else { throw refusal }
+    return SnapshotInspection(
+      index: 1, term: 1, size: UInt64(snapshot.count), checksum: 0, version: 1, stateIndex: 1, counts: [], members: [],
+      keyRing: .unsealed)
+  }
+
+  func snapshotBytes(_ path: String, from offset: UInt64, count: Int) throws -> [UInt8] {
+    guard let snapshot else { throw refusal }
+    return Array(snapshot[Int(offset)..<Int(offset) + count])
+  }
+
   func snapshotState(_ path: String, passphrase: [UInt8]?, where isWanted: ((any Record) -> Bool)?) throws -> JSONValue
   { throw refusal }
   func redactSnapshot(_ path: String, passphrase: [UInt8]?) throws { throw refusal }

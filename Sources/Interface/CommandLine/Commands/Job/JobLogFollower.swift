@@ -94,8 +94,9 @@ final class JobLogFollower: Sendable {
     while true {
       let isAsked: Bool = try serve(until: Clock.monotonicNanoseconds + Self.interval)
 
-      // A job can end without a change of its allocations, which matters once no log is left to follow.
-      let isQuiet: Bool = state.withLock { $0.isWatching && $0.unfinished > 0 }
+      // A job can end without a change of its allocations, which matters once no log is left to follow. A parent's watch sees
+      // that too.
+      let isQuiet: Bool = state.withLock { $0.isWatching && ($0.unfinished > 0 || selection.isParent) }
       if isQuiet, !isAsked, !isFailing { continue }
 
       do {
@@ -133,8 +134,8 @@ final class JobLogFollower: Sendable {
       if answer != nil { refresh() }
 
       var pause: Int64 = Self.interval
-      if let answer, answer.index != index {
-        let wanted = Int64(answer.count) * Self.pausePerAllocation
+      if let answer, answer.index != index, let count = answer.count {
+        let wanted = Int64(count) * Self.pausePerAllocation
         pause = min(max(wanted, Self.watchPauses.lowerBound), Self.watchPauses.upperBound)
       }
       index = answer?.index ?? 0

@@ -53,7 +53,7 @@ struct JobLogSelection: Sendable {
   private let id: String
   private let namespace: String
   /// Its allocations are those of the jobs that it launches.
-  private let isParent: Bool
+  let isParent: Bool
   private let group: String?
   private let task: String?
   private let kinds: [String]
@@ -92,9 +92,11 @@ struct JobLogSelection: Sendable {
   }
 
   /// Waits until the job's allocations have changed after `index`, or for some time.
-  /// - Returns: their index and number. Nil for a parent, whose launches have no common index, and if the request fails.
-  func waitForChange(after index: UInt64) -> (index: UInt64, count: Int)? {
-    if isParent { return nil }
+  /// - Returns: their index and number; nil if the request fails. Launches have no common index, so a parent waits for any write,
+  ///   and has no number.
+  func waitForChange(after index: UInt64) -> (index: UInt64, count: Int?)? {
+    if isParent { return client.waitForWrite(after: index).map { ($0, nil) } }
+
     let answer: (value: [AllocationListStub], index: UInt64)? = try? client.blocking(
       "/v1/job/\(id.pathEncoded)/allocations", after: index, namespace: namespace)
     return answer.map { ($0.index, $0.value.count) }

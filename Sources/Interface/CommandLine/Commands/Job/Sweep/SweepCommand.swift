@@ -1,5 +1,5 @@
-internal import Async
 internal import Codec
+internal import Linux
 internal import Model
 
 /// `job dispatch -each`. It keeps no state of its own: the jobs on the servers say which rows have run.
@@ -12,7 +12,7 @@ struct SweepCommand {
   private var terminal: Terminal { invocation.terminal }
 
   /// Listing the jobs costs the servers more the more there are, so a large sweep asks less often.
-  private var pollInterval: Duration { .milliseconds(500 + rows.count / 2) }
+  private static let pausePerRow: Int64 = 500_000
 
   /// - Parameter common: what the flags and the payload ask of every dispatch.
   init(file path: String, common: JobDispatchRequest, namespace: String, _ invocation: Invocation) throws {
@@ -77,9 +77,11 @@ struct SweepCommand {
     var launches: [String: SweepRow.Launch] = [:]
     var results: [String: SweepJobs.Result] = [:]
     var shown: String = ""
+    var pacer = PollPacer(invocation.client)
 
     while true {
       var progress: String
+      var isCurrent: Bool = true
       do {
         launches = try jobs.lastLaunches()
         let open: [SweepRow] = rows.filter { results[$0.key] == nil }
@@ -92,14 +94,15 @@ struct SweepCommand {
         // The wait outlasts an agent's restart and an election.
         if (error as? APIError)?.isAboutPermission == true || error is CodecError { throw error }
         progress = "Failed to read the jobs, retrying: \(error)"
+        isCurrent = false
       }
 
       if progress != shown { terminal.print(progress) }
       shown = progress
       if results.count == rows.count { return report(results, of: rows, launches) }
 
-      // The rows of a large sweep change all the time, so a blocking query would return at once.
-      _ = waiting { [pollInterval] in await sleep(for: pollInterval) }
+      Clock.sleep(nanoseconds: Int64(rows.count) * Self.pausePerRow)
+      pacer.pause(untilWrite: isCurrent)
     }
   }
 
