@@ -116,8 +116,12 @@ struct RegistryPull: Sendable {
       return try await pull(from: endpoint, as: credentials, grant, cached, retries: retries)
     } catch {
       guard ImageError(error).kind == .denied, !endpoint.isMirror else { throw error }
-      let refused = credentials == nil ? [Grant.everybody, Grant.node] : [grant]
-      try await blocking { try assembly.catalog.revoke(refused, from: request.reference) }
+
+      // A new version that is refused must not take the image from the version that still runs, and has to restart from it.
+      if request.policy != .refresh || request.reference.isLatest {
+        let refused = credentials == nil ? [Grant.everybody, Grant.node] : [grant]
+        try await blocking { try assembly.catalog.revoke(refused, from: request.reference) }
+      }
       guard request.ignoresAuthFailure, credentials != nil else { throw error }
       return try await pull(from: endpoint, as: nil, grant, cached, retries: retries)
     }

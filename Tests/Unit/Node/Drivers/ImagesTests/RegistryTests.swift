@@ -346,6 +346,19 @@ import Testing
     #expect(ContinuousClock.now - began < .seconds(25))
   }
 
+  @Test func aRefusedNewVersionLeavesTheImageToTheOldOne() async throws {
+    let setup = try Setup()
+    var request = try setup.registry.add("app", tag: "prod", layers: [layer])
+    request.policy = .refresh
+    let first = try await setup.pull(request)
+    let digest = try #require(await setup.store.digest(of: first, taggedAs: request.reference))
+
+    setup.registry.intercept { _, _ in .text("", status: .unauthorized) }
+    await expectFailure(.denied) { try await setup.pull(request) }
+    let restarted = try await setup.store.pull(request, at: digest, holder: "old") { _ in }
+    #expect(restarted.id == first.id)
+  }
+
   @Test func anAnswerIsReusedUpToItsGeneration() async throws {
     let setup = try Setup()
     var request = try setup.registry.add("app", tag: "prod", layers: [layer])
