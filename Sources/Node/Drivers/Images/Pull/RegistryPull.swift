@@ -9,6 +9,8 @@ struct CachedName: Sendable {
   let digest: String
   /// Whether the requester has proven before that the registry serves it to them.
   let isAllowed: Bool
+  /// Whether the request takes it without asking the registry.
+  let suffices: Bool
 
   /// Blocks.
   init?(_ request: PullRequest, _ catalog: Catalog, _ settings: ImageStoreSettings) throws {
@@ -27,6 +29,10 @@ struct CachedName: Sendable {
     } else {
       isAllowed = false
     }
+
+    let isAnswered: Bool =
+      request.policy == .refresh && request.reusesAnswer && found.name.generation >= request.generation
+    suffices = isAllowed && (request.policy == .ifMissing || isAnswered)
   }
 }
 
@@ -59,7 +65,7 @@ struct RegistryPull: Sendable {
   func run() async throws -> String {
     let cached = try await blocking { try CachedName(request, assembly.catalog, assembly.settings) }
     // Another pull may have ended since the caller looked.
-    if let cached, cached.isAllowed, request.policy == .ifMissing { return cached.id }
+    if let cached, cached.suffices { return cached.id }
 
     let fallback: String? = try await fallbackImage()
     var failures: [ImageError] = []
@@ -110,8 +116,12 @@ struct RegistryPull: Sendable {
       return try await pull(from: endpoint, as: credentials, grant, cached, retries: retries)
     } catch {
       guard ImageError(error).kind == .denied, !endpoint.isMirror else { throw error }
-      let refused = credentials == nil ? [Grant.everybody, Grant.node] : [grant]
-      try await blocking { try assembly.catalog.revoke(refused, from: request.reference) }
+
+      // A new version that is refused must not take the image from the version that still runs, and has to restart from it.
+      if request.policy != .refresh || request.reference.isLatest {
+        let refused = credentials == nil ? [Grant.everybody, Grant.node] : [grant]
+        try await blocking { try assembly.catalog.revoke(refused, from: request.reference) }
+      }
       guard request.ignoresAuthFailure, credentials != nil else { throw error }
       return try await pull(from: endpoint, as: nil, grant, cached, retries: retries)
     }
@@ -139,7 +149,7 @@ struct RegistryPull: Sendable {
     let proof = await blobs.isPublic ? Grant.everybody : grant
     let name = NameRecord(
       name: request.reference.description, digest: digest,
-      grants: [request.verifiesTLS ? proof : Grant.unverified(proof)])
+      grants: [request.verifiesTLS ? proof : Grant.unverified(proof)], generation: request.generation)
     try await blocking { try assembly.catalog.setName(name, of: id) }
     return id
   }

@@ -346,6 +346,39 @@ import Testing
     #expect(ContinuousClock.now - began < .seconds(25))
   }
 
+  @Test func aRefusedNewVersionLeavesTheImageToTheOldOne() async throws {
+    let setup = try Setup()
+    var request = try setup.registry.add("app", tag: "prod", layers: [layer])
+    request.policy = .refresh
+    let first = try await setup.pull(request)
+    let digest = try #require(await setup.store.digest(of: first, taggedAs: request.reference))
+
+    setup.registry.intercept { _, _ in .text("", status: .unauthorized) }
+    await expectFailure(.denied) { try await setup.pull(request) }
+    let restarted = try await setup.store.pull(request, at: digest, holder: "old") { _ in }
+    #expect(restarted.id == first.id)
+  }
+
+  @Test func anAnswerIsReusedUpToItsGeneration() async throws {
+    let setup = try Setup()
+    var request = try setup.registry.add("app", tag: "prod", layers: [layer])
+    request.policy = .refresh
+    request.reusesAnswer = true
+    request.generation = 7
+    let first = try await setup.pull(request)
+
+    try setup.registry.add("app", tag: "prod", layers: [layer, tar()])
+    let asked = setup.registry.requests.count
+    for generation: UInt64 in [7, 6] {
+      request.generation = generation
+      #expect(try await setup.pull(request).id == first.id)
+    }
+    #expect(setup.registry.requests.count == asked)
+
+    request.generation = 8
+    #expect(try await setup.pull(request).layers.count == 2)
+  }
+
   @Test func theCacheIsUsedAsThePolicySays() async throws {
     let setup = try Setup()
     var request = try setup.registry.add("app", tag: "latest", layers: [layer])
