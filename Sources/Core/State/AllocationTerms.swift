@@ -37,6 +37,15 @@ extension StoredAllocation {
     }
   }
 
+  /// Whether its node has tried in vain to start it, so that no task has written anything.
+  package var hasFailedToStart: Bool {
+    guard clientStatus == .failed else { return false }
+
+    let states: [TaskState] = Array(taskStates.values)
+    return states.allSatisfy(\.startedAt.isZero)
+      && states.flatMap(\.events).contains { $0.type == .driverFailure || $0.type == .setupFailure }
+  }
+
   package var templates: TemplateStatus { condition.templates ?? TemplateStatus() }
 
   /// Whether it holds changes of templates back, and has not been told to take them.

@@ -180,7 +180,7 @@ import Testing
       try await user.expect("serai volume move -cancel data; rm \(cluster.path(on: 0))/hold")
       try await expectStarts("one,one,", on: 0)
 
-      try await user.expect("serai volume move -node two data")
+      try await user.expect("serai volume move -node two data", says: "starts with an empty one")
       try await expectStarts("one,one,two,", on: 1)
       #expect(cluster.clients[1].logText.contains("incremental=true"))
 

@@ -4,14 +4,31 @@ package import State
 
 /// Disks and claims belong to an index of a named group. Updates that would part an instance from them are refused.
 extension Job {
-  /// One sentence for each disk or volume that a group would leave behind under a new name.
+  /// One sentence for each disk or volume that a group or a task would leave behind under a new name.
   package func renamingProblems(in state: StateReader) -> [String] {
     let key = JobKey(namespace ?? "default", id)
     guard let current = state.job(key)?.spec.value else { return [] }
 
     let added = taskGroups.filter { current.group(named: $0.name) == nil }
     let gone = current.taskGroups.filter { group(named: $0.name) == nil }
-    return gone.flatMap { old in added.flatMap { problems(renaming: old, to: $0, of: key, state) } }
+    let ofGroups = gone.flatMap { old in added.flatMap { problems(renaming: old, to: $0, of: key, state) } }
+
+    let withDisks = Set(state.disks(ofJob: key).map(\.group))
+    return ofGroups + current.taskGroups.filter { withDisks.contains($0.name) }.flatMap(problems(renamingTasksOf:))
+  }
+
+  private func problems(renamingTasksOf old: TaskGroup) -> [String] {
+    guard let new = group(named: old.name), old.wantsItsDisks, new.wantsItsDisks else { return [] }
+
+    let before = old.tasks.filter(\.kind.isEmpty).map(\.name)
+    let after = new.tasks.filter(\.kind.isEmpty).map(\.name)
+    guard let added = after.first(where: { !before.contains($0) }) else { return [] }
+
+    return before.filter { !after.contains($0) }.map { gone in
+      "group \"\(old.name)\": task \"\(added)\" takes the place of task \"\(gone)\", whose local/ on the sticky disk does "
+        + "not follow a new name. Keep the line task \"\(gone)\", or if those files may go, set required = false in "
+        + "ephemeral_disk for one version"
+    }
   }
 
   private func problems(renaming old: TaskGroup, to new: TaskGroup, of key: JobKey, _ state: StateReader) -> [String] {
@@ -19,9 +36,7 @@ extension Job {
     let remedy = "Keep the line group \"\(old.name)\", or to start without the data, set"
     var problems: [String] = []
 
-    if new.keepsData, new.ephemeralDisk?.required != false,
-      state.disks(ofJob: key).contains(where: { $0.group == old.name })
-    {
+    if old.wantsItsDisks, new.wantsItsDisks, state.disks(ofJob: key).contains(where: { $0.group == old.name }) {
       problems.append(
         "\(start), whose sticky disks do not follow a new name. \(remedy) required = false in ephemeral_disk")
     }
@@ -59,7 +74,7 @@ extension Job {
   }
 
   /// The volumes that a group claims, and that several nodes have, each with its own data.
-  private func twinVolumes(of group: TaskGroup, _ state: StateReader) -> [VolumeRequest] {
+  func twinVolumes(of group: TaskGroup, _ state: StateReader) -> [VolumeRequest] {
     guard !runsOnEveryNode else { return [] }
 
     return group.claimableVolumes.filter { request in
@@ -71,4 +86,9 @@ extension Job {
       return nodes.count > 1 && !nodes.allSatisfy { state.isOnNetwork(volume: name, of: $0) }
     }
   }
+}
+
+extension TaskGroup {
+  /// Whether it has sticky or migrating disks, and does not say that they may go.
+  fileprivate var wantsItsDisks: Bool { keepsData && ephemeralDisk?.required != false }
 }

@@ -30,7 +30,8 @@ extension SchedulingResult {
         + ofPlaced.map { "group \"\(group)\": \($0)" }
     }
     let spec: Job = job.spec.value
-    return waiting + (spec.hasSafeDefaults ? spec.diskWaitNotes + spec.volumeWaitNotes(in: state) : [])
+    let ofDisks: [String] = plan.stickyDiskWarnings(of: spec, state)
+    return waiting + ofDisks + (spec.hasSafeDefaults ? spec.diskWaitNotes + spec.volumeWaitNotes(in: state) : [])
   }
 
   /// Why a group has found no node to move to; nil if it has.

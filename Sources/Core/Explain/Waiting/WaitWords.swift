@@ -193,7 +193,8 @@ struct WaitWords {
     let place: String = node.map { "node \"\($0.name)\"" } ?? "a removed node"
     return "the data of \(claim.jobID).\(claim.taskGroupName)[\(claim.allocIndex)] is in the sticky host volume "
       + "\"\(claim.volumeName)\" on \(place), \(obstacle(on: node, shortage, of: group)); to start without the data, run "
-      + "`serai volume claim delete -y \(commandTarget(claim.id.description, in: claim.namespace))`"
+      + "`serai volume claim delete -y \(commandTarget(claim.id.description, in: claim.namespace))`; if any volume of that "
+      + "name will do, set `interchangeable = true` in the volume block"
   }
 
   /// Why the node with an instance's data does not run it.

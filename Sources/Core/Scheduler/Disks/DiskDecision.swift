@@ -9,7 +9,7 @@ import State
 /// 3. Any other heir starts only once it is recorded as the holder. So a source is released only when its copy is durable, and
 ///    no task writes to a copy that the servers do not know.
 /// 4. An heir starts empty only for a `DiskLoss`, and never if its group requires the data.
-/// 5. A required disk outlasts a stop of its job and a lower count; see `Job.keepsIdleDisks`.
+/// 5. A required disk outlasts a stop of its job, a lower count and the removal of its group; see `Job.keepsIdleDisks`.
 struct DiskDecision {
   /// Nil if the instance has none, or has ended.
   private(set) var disk: InstanceDisk?
@@ -37,7 +37,7 @@ struct DiskDecision {
     if holder == nil { disk = nil }
 
     followData(canaries: canaries)
-    if !isWanted { disk = nil }
+    if !isWanted && !outlastsItsGroup || isUnused { disk = nil }
 
     disk?.movingTo = .none
     if let heir { handOver(to: heir) }
@@ -116,6 +116,18 @@ struct DiskDecision {
     // A lower count can keep a high index, and that is rescheduled like any other.
     let mayBeReplaced: Bool = allocations.last.map { !$0.isServerTerminal && $0.runs(job.spec.value) } ?? false
     return hasPlace || mayBeReplaced
+  }
+
+  /// The current version has no word on a group that it lacks, so the holder's version decides.
+  private var outlastsItsGroup: Bool {
+    guard group == nil, let holder, holder.job.value.keepsIdleDisks(ofGroup: holder.groupName) else { return false }
+    return !hasFinishedWork(holder) && (key.scope.isNone || state.node(key.scope) != nil)
+  }
+
+  /// An empty disk must not tie its instance to a node that cannot start it.
+  private var isUnused: Bool {
+    guard let holder, holder.job.value.hasSafeDefaults, disk?.generation == 1, live.isEmpty else { return false }
+    return holder.condition.disk != nil && holder.hasFailedToStart
   }
 
   private func hasFinishedWork(_ holder: StoredAllocation) -> Bool {

@@ -55,6 +55,7 @@ extension State {
       }
       put(allocation, replacing: old, &changes)
       releaseGangLeader(after: allocation, &changes)
+      removeUnusedClaims(of: allocation, &changes)
     }
     put(payload.evaluations, &changes)
   }

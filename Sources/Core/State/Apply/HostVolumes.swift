@@ -116,6 +116,17 @@ extension State {
     }
   }
 
+  /// A volume that was never written to must not tie an instance to a node that cannot start it. A claim that is older than the
+  /// allocation stays, because a predecessor may have written.
+  mutating func removeUnusedClaims(of allocation: StoredAllocation, _ changes: inout Changes) {
+    guard allocation.hasFailedToStart, allocation.job.value.hasSafeDefaults else { return }
+
+    for claim in reader.hostVolumeClaims(of: allocation.jobKey)
+    where claim.allocID == allocation.id && claim.createIndex == allocation.createIndex {
+      remove(claim.id, from: HostVolumeClaimTable.self, &changes)
+    }
+  }
+
   mutating func removeHostVolumeClaims(of job: JobKey, _ changes: inout Changes) {
     for claim in reader.hostVolumeClaims(of: job) { remove(claim.id, from: HostVolumeClaimTable.self, &changes) }
   }

@@ -42,6 +42,8 @@ public actor Client {
   var registeredNode = Node()
   private var bootEpoch: UInt32?
   private var lastFingerprint: NodeFingerprint?
+  /// By a host volume's path, where its symbolic links lead.
+  private var volumeLocations: [String: String] = [:]
   /// As `followAddresses` last saw them.
   private var hostAddresses: Set<IPAddress>?
   var runners: [Identifier: AllocationRunner] = [:]
@@ -287,12 +289,24 @@ public actor Client {
     await cloud.describe(&node)
     await drivers.describe(&node, probes: probes)
     await features?.describe(&node)
-    fingerprint.describeNetworkVolumes(of: &node)
+    await locateVolumes(of: node)
+    fingerprint.describeNetworkVolumes(of: &node, locations: volumeLocations)
     // The servers' booking of a volume ends when the node lists it.
     let listsOtherVolumes = node.hostVolumes != registeredNode.hostVolumes
     node.attributes[DiskPolicy.volumeSpaceAttribute] = await volumeSpaceAttribute(isExact: listsOtherVolumes)
     node.meta = metadata?.merged ?? configuration.meta
     return node
+  }
+
+  /// Looks at each path only when it is new and has just been checked, because a file server that is down later would block this.
+  private func locateVolumes(of node: Node) async {
+    let paths: Set<String> = Set(node.hostVolumes.values.map(\.path))
+    volumeLocations = volumeLocations.filter { paths.contains($0.key) }
+
+    for path in paths where volumeLocations[path] == nil {
+      let location: String = await BlockingPool.node.run { NodeFingerprint.location(of: path) }
+      volumeLocations[path] = location
+    }
   }
 
   /// Registers again when something that placements depend on has changed.

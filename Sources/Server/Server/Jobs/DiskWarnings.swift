@@ -17,7 +17,14 @@ extension JobAdmission {
 extension Job {
   fileprivate func diskWarnings(in state: StateReader) -> [String] {
     let sentences: [String] = state.disks(ofJob: key).flatMap { disk -> [String] in
-      guard let old = state.allocation(disk.allocID)?.value.group, old.keepsData else { return [] }
+      guard let holder = state.allocation(disk.allocID)?.value, let old = holder.group, old.keepsData else { return [] }
+      if group(named: old.name) == nil, holder.job.value.keepsIdleDisks(ofGroup: old.name) {
+        return [
+          "group \"\(old.name)\" is gone, and the disk of \(disk.instanceName) stays until the job is purged or you run "
+            + "`serai job recover-disk -empty \(key.asCommandTarget) \(holder.id)`"
+        ]
+      }
+
       return (losses(of: old, index: disk.index) + lossOfUnreachable(disk, state)).map {
         "group \"\(old.name)\": \($0)"
       }

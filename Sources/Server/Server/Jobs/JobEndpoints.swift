@@ -1,4 +1,5 @@
 public import Codec
+internal import Explain
 public import Model
 internal import Replica
 internal import Scheduler
@@ -82,6 +83,9 @@ public struct JobEndpoints: Subsystem {
     _ key: JobKey, purge: Bool, evalPriority: Int = 0, noShutdownDelay: Bool = false
   ) async throws(ServerError) -> JobRegisterResponse {
     try admission.requireEvaluationPriority(evalPriority, in: key.namespace)
+    let before = reader
+    let warning = before.job(key)?.warning(aboutStopping: purge, before)
+
     let id = Identifier.random()
     let applied = try await core.propose { state throws(ServerError) in
       guard let job = state.job(key) else { throw ServerError(.notFound, "job not found") }
@@ -105,7 +109,10 @@ public struct JobEndpoints: Subsystem {
       return .jobDeregistration(payload)
     }
     if noShutdownDelay { try await forgoShutdownDelay(of: key) }
-    return answer(id, applied)
+
+    var response = answer(id, applied)
+    response.warnings = warning ?? ""
+    return response
   }
 
   /// This is an entry of its own. Where it fails, the job can be stopped once more.

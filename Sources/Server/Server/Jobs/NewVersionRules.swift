@@ -8,10 +8,15 @@ internal import State
 extension JobAdmission {
   /// What would make a new version of a canonical job lose data or run with a wrong setting.
   func newVersionProblems(of job: Job, in state: StateReader) -> [String] {
+    // A revert must not leave behind what the current version keeps.
+    let renamings = job.renamingProblems(in: state)
+    let isKept = state.job(job.key)?.spec.value.hasSafeDefaults == true
+
     let problems =
       job.ephemeralMountProblems + job.canaryWriterProblems(in: state) + job.canaryVolumeProblems(in: state)
-      + job.renamingProblems(in: state) + StandaloneChecks.newVersionProblems(of: job)
-    return problems.isEmpty || repeatsStoredVersion(job, in: state) { _ in true } ? [] : problems
+      + renamings + StandaloneChecks.newVersionProblems(of: job)
+    if problems.isEmpty || !repeatsStoredVersion(job, in: state, among: { _ in true }) { return problems }
+    return isKept ? renamings : []
   }
 
   /// Gives a canonical job its edition. It stays in the first if it repeats a version of that edition, and while some server

@@ -26,7 +26,11 @@ extension JobEndpoints {
       throw ServerError(.invalid, "scaling action should not contain count if error is true")
     }
     let before = reader
-    let warning = request.count.flatMap { before.job(key)?.warning(aboutScaling: group, to: Int(clamping: $0), before) }
+    var warnings: [String?] = []
+    if let count = request.count.map(Int.init(clamping:)), let job = before.job(key) {
+      warnings.append(job.warning(aboutScaling: group, to: count, before))
+      warnings.append(job.diskWarning(aboutScaling: group, to: count, before))
+    }
 
     let most = configuration.jobMaxCount
     let applied = try await core.propose { state throws(ServerError) in
@@ -58,7 +62,7 @@ extension JobEndpoints {
       return .jobScaling(payload)
     }
     var response = answer(applied.evaluation, applied, about: key)
-    response.warnings = warning ?? ""
+    response.warnings = warnings.compactMap(\.self).joined(separator: "\n")
     return response
   }
 }

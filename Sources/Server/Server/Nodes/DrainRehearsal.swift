@@ -32,6 +32,9 @@ struct DrainRehearsal {
     let own: [StoredAllocation] = running(on: node).filter { !(spec.ignoreSystemJobs && $0.job.value.type == .system) }
     let others: [Identifier] = state.reader.nodes.map(\.1.value).filter { $0.drainStrategy != nil && $0.id != node }
       .map(\.id)
+    let losses: [String] = own.filter { mayRead($0.jobKey.namespace) }.flatMap { $0.warningsAboutLeaving(state.reader) }
+      .sorted()
+
     var update = NodeDrainUpdate()
     (update.node, update.strategy) = (node, DrainStrategy())
     try dryRun.apply(.nodeDrainUpdate(update))
@@ -52,7 +55,7 @@ struct DrainRehearsal {
 
     var preview = DrainPreview()
     preview.allocations = own.count { mayRead($0.jobKey.namespace) }
-    preview.warnings = refusals + stuckVolumes
+    preview.warnings = refusals + stuckVolumes + losses
     for (allocation, reason) in stranded.sorted(by: { Self.order($0.allocation) < Self.order($1.allocation) }) {
       var entry = StrandedAllocation()
       (entry.allocationID, entry.name, entry.reason) = (allocation.id, allocation.name, reason)

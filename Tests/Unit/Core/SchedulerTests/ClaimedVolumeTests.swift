@@ -57,7 +57,45 @@ import Testing
 
     let result = try loseNode(&cluster)
     #expect(cluster.running("a").isEmpty == use.stays)
-    #expect(result.warnings(in: cluster.reader, namesJobs: true).joined().contains("claim delete") == use.stays)
+
+    let warnings = result.warnings(in: cluster.reader, namesJobs: true).joined()
+    #expect(warnings.contains("claim delete") == use.stays)
+    #expect(warnings.contains("`interchangeable = true`") == use.stays)
+  }
+
+  @Test(arguments: [Use.writer, .firstEdition, .interchangeable])
+  func aDrainNamesAWriterThatWasNotAskedAndCanLeaveItsData(use: Use) throws {
+    var cluster = try cluster(use)
+    try cluster.run(job(use))
+
+    let writer = try #require(cluster.running("a").first)
+    #expect(writer.warningsAboutLeaving(cluster.reader).count == (use == .firstEdition ? 1 : 0))
+  }
+
+  @Test(arguments: [false, true], [false, true])
+  func aFailedStartEndsTheClaimUnlessATaskHasRun(hasStarted: Bool, hasPredecessor: Bool) throws {
+    var cluster = try cluster()
+    try cluster.run(job())
+    if hasPredecessor {
+      try cluster.stop("a")
+      try cluster.settle("a")
+      try cluster.run(job())
+    }
+
+    var failure = TaskEvent()
+    failure.type = .driverFailure
+    var task = TaskState()
+    task.events = [failure]
+    if hasStarted { task.startedAt = cluster.now }
+    var update = AllocationStatusChange()
+    update.id = try #require(cluster.running("a").first).id
+    update.clientStatus = .failed
+    update.taskStates = ["main": task]
+
+    var payload = AllocationClientUpdates()
+    payload.updates = [update]
+    try cluster.apply(.allocationClientUpdates(payload))
+    #expect(cluster.reader.hostVolumeClaims(of: key).count == (hasStarted || hasPredecessor ? 1 : 0))
   }
 
   @Test func eachInstanceReturnsAfterAStop() throws {

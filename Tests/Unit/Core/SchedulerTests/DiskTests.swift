@@ -281,6 +281,65 @@ import Testing
 
     next.editGroup { $0.name = "renamed" }
     #expect(next.renamingProblems(in: web.cluster.reader).count == (required == nil ? 1 : 0))
+
+    next = job
+    next.editTask { $0.name = "renamed" }
+    #expect(next.renamingProblems(in: web.cluster.reader).count == (required == nil ? 1 : 0))
+
+    next.editGroup { $0.tasks += job.taskGroups[0].tasks }
+    #expect(next.renamingProblems(in: web.cluster.reader).isEmpty, "a task may be added")
+  }
+
+  @Test(arguments: [nil, false] as [Bool?]) func aRequiredDiskOutlastsItsGroup(required: Bool?) throws {
+    var (web, job, old) = try kept(required: required)
+    var without = job
+    without.editGroup { $0.name = "other" }
+    without.editGroup { $0.ephemeralDisk?.sticky = false }
+    try web.run(without)
+    try web.cluster.report(old.id, .complete)
+    try web.decideDisks()
+    #expect(web.current(old).retainsDisk == (required == nil))
+
+    job.priority = 60
+    try web.runAfterDecidingDisks(job)
+    try web.decideDisks()
+    #expect(web.live.contains { $0.diskOrder?.source == old.id } == (required == nil))
+  }
+
+  @Test(arguments: [false, true]) func aDiskThatNoTaskHasUsedTiesNothing(hasStarted: Bool) throws {
+    var fresh = job("a")
+    fresh.edition = Job.newestEdition
+    var web = try ServingCluster(fresh)
+    try web.decideDisks()
+    try web.reach(.ready, in: web.live[0])
+    try #require(web.disk?.generation == 1)
+
+    var failure = TaskEvent()
+    failure.type = .driverFailure
+    try web.report(web.live[0]) { update in
+      update.clientStatus = .failed
+      update.condition = nil
+      update.taskStates["main"]?.events = [failure]
+      if hasStarted { update.taskStates["main"]?.startedAt = Timestamp(nanoseconds: 1) }
+    }
+    try web.decideDisks()
+    #expect((web.disk != nil) == hasStarted)
+  }
+
+  @Test(arguments: [0, Job.newestEdition]) func whatGivesADiskUpSaysSo(edition: Int) throws {
+    var next = job("a")
+    var (web, holder) = try adopted(next)
+    next.edition = edition
+    try web.run(next)
+
+    let state = web.cluster.reader
+    let stored = try #require(state.job(holder.jobKey))
+
+    #expect((stored.warning(aboutStopping: false, state) != nil) == (edition == 0))
+    #expect(stored.warning(aboutStopping: true, state)?.contains("deleted now") == true)
+    #expect((stored.diskWarning(aboutScaling: "web", to: 0, state) != nil) == (edition == 0))
+    #expect(stored.diskWarning(aboutScaling: "web", to: 2, state) == nil)
+    #expect(web.current(holder).warningsAboutLeaving(state).count == (edition == 0 ? 1 : 0))
   }
 
   @Test func stoppingAJobOfTheFirstEditionEndsTheInstance() throws {

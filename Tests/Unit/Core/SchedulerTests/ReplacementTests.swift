@@ -360,6 +360,23 @@ import Testing
     #expect(web.cluster.reader.allocations(onNode: node).map(\.value.clientStatus) == [.lost])
   }
 
+  @Test(arguments: [false, true]) func aPlanWarnsOfAStickyDiskThatStaysBehind(migrates: Bool) throws {
+    var job = ServingCluster.job("a", count: 1)
+    job.taskGroups[0].ephemeralDisk = EphemeralDisk()
+    job.taskGroups[0].ephemeralDisk?.sticky = true
+    job.taskGroups[0].ephemeralDisk?.migrate = migrates
+    var web = try ServingCluster(job)
+
+    var elsewhere = Constraint()
+    elsewhere.lTarget = "${node.unique.id}"
+    elsewhere.operand = "!="
+    elsewhere.rTarget = "\(web.live[0].nodeID)"
+    job.constraints = [elsewhere]
+
+    let warnings = try web.run(job).warnings(in: web.cluster.reader, namesJobs: true)
+    #expect(warnings.joined().contains("starts with an empty disk") == !migrates)
+  }
+
   @Test(arguments: [true, false]) func anUpdateThatComesBeforeTheDrainsMoveOverlapsToo(overlaps: Bool) throws {
     func job(_ release: String) -> Job {
       ServingCluster.job(release, count: 1) { if overlaps { Self.overlapping(&$0) } }

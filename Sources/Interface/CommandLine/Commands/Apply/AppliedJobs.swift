@@ -195,6 +195,7 @@ struct AppliedJobs {
     if let job = leftover.running {
       let query: [String: String] = job.multiregion == nil ? [:] : ["global": "true"]
       let response: JobRegisterResponse = try leftover.invocation.client.delete(Self.jobPath(leftover.key), query)
+      if !response.warnings.isEmpty { leftover.invocation.terminal.printError("Warning: \(response.warnings)") }
       evaluation = response.evalID
     }
 

@@ -10,9 +10,9 @@ extension APIClient {
 
 /// Where the sticky and migrating disks of a job are.
 func printDisks(of job: Job, _ invocation: Invocation) {
-  guard job.taskGroups.contains(where: \.keepsData) else { return }
-  defer { printRescuedDisks(of: job, invocation) }
+  defer { if job.taskGroups.contains(where: \.keepsData) { printRescuedDisks(of: job, invocation) } }
 
+  // A group that has been removed can have disks too.
   let disks: [InstanceDisk] = invocation.client.disks(ofJob: job.id, namespace: job.namespace)
   if disks.isEmpty { return }
 

@@ -356,6 +356,7 @@ let jobStop = Command(
     if let priority = try invocation.parsed.integer("eval-priority") { query["eval_priority"] = "\(priority)" }
     let response: JobRegisterResponse = try client.delete(
       "/v1/job/\(identity.id.pathEncoded)", query, namespace: identity.namespace)
+    if !response.warnings.isEmpty { invocation.terminal.printError("Warning: \(response.warnings)") }
     if response.evalID.isNone { continue }
     if invocation.has("detach") {
       invocation.terminal.print("\(response.evalID)")

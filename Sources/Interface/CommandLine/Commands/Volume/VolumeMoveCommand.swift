@@ -33,10 +33,27 @@ let volumeMove = Command(
     path, query, body: JSONObject(), namespace: volume.namespace)
   guard let move = answer.volume?.move else { throw CommandFailure("the agent's answer has no move") }
 
+  warnOfDisks(leftBy: volume, invocation)
   invocation.terminal.print(
     "Moving volume \"\(volume.name)\" from node \(move.source.short) to node \(move.target.short)")
   if !invocation.has("detach") { try follow(move, of: volume, invocation) }
   return 0
+}
+
+/// The servers refuse a move that would leave a required disk behind, so any disk that stays now is given up.
+private func warnOfDisks(leftBy volume: DynamicHostVolume, _ invocation: Invocation) {
+  let client: APIClient = invocation.client
+  let whole: DynamicHostVolume? = try? client.get("/v1/volume/host/\(volume.id)", namespace: volume.namespace)
+
+  for stub in whole?.allocations ?? [] {
+    guard let user: Allocation = try? client.get("/v1/allocation/\(stub.id)", namespace: stub.namespace),
+      user.diskOrder?.action == .use, let job = user.job, !job.runsOnEveryNode,
+      let disk = job.group(named: user.taskGroup)?.ephemeralDisk, disk.migrate != true
+    else { continue }
+
+    invocation.terminal.printError(
+      "Warning: a sticky disk without migrate = true stays on its node, so \(user.name) starts with an empty one")
+  }
 }
 
 private func follow(_ move: HostVolumeMove, of volume: DynamicHostVolume, _ invocation: Invocation) throws {

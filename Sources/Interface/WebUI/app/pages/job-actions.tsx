@@ -82,7 +82,7 @@ export function scaleAction(job: Job, group: TaskGroup): Content {
     <Action
       label="Scale"
       denied={denied(["scale-job", "submit-job"], job.Namespace)}
-      question={`How many allocations should group ${group.Name} have?`}
+      question={`How many allocations should group ${group.Name} have? Those that go give up sticky disks that are not required.`}
       fields={[{ label: "Count", kind: "number", value: String(group.Count), required: true, hint }]}
       run={({ Count }) => change(jobRoute(job, "/scale"), { Count: Number(Count), Target: { Group: group.Name }, Message: "Scaled in the web UI" }, "Scaled.")}
     />
@@ -117,8 +117,8 @@ export function jobActions(job: Job, isRunning: boolean): Content {
     isRunning && (
       <Action label="Restart" denied={denied("alloc-lifecycle", job.Namespace)} question="Restart the running tasks in place, one allocation at a time? Keep this tab open until it is done." run={() => restart(job)} />
     ),
-    <Action label="Stop" tone="danger" denied={may("deregister-job", "purge-job")} question={`Stop ${job.ID} and all its allocations?`} run={() => call("DELETE", jobRoute(job))} done="Stopped." />,
+    <Action label="Stop" tone="danger" denied={may("deregister-job", "purge-job")} question={`Stop ${job.ID} and all its allocations? They give up sticky disks that are not required.`} run={() => call("DELETE", jobRoute(job))} done="Stopped." />,
     job.Status === "dead" && purge,
-    job.Multiregion && <Action label="Stop in all regions" tone="danger" denied={may("deregister-job", "purge-job")} question={`Stop ${job.ID} in each of its regions?`} run={() => call("DELETE", jobRoute(job, "", { global: true }))} done="Stopped." />,
+    job.Multiregion && <Action label="Stop in all regions" tone="danger" denied={may("deregister-job", "purge-job")} question={`Stop ${job.ID} in each of its regions? Its allocations give up sticky disks that are not required.`} run={() => call("DELETE", jobRoute(job, "", { global: true }))} done="Stopped." />,
   ];
 }

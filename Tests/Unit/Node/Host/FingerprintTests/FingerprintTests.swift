@@ -22,8 +22,17 @@ import Testing
     node.hostVolumes["db"] = HostVolumeInfo()
     node.hostVolumes["db"]?.path = path
 
-    fingerprint.describeNetworkVolumes(of: &node)
+    fingerprint.describeNetworkVolumes(of: &node, locations: [:])
     #expect(node.attributes[Node.networkAttribute(ofVolume: "db")] == (isMarked ? "nfs4" : nil))
+
+    node.attributes = [:]
+    fingerprint.describeNetworkVolumes(of: &node, locations: [path: isMarked ? "/srv/db" : "/mnt/nas/db"])
+    #expect(node.attributes.isEmpty == isMarked, "where a link leads counts")
+  }
+
+  @Test func theLocationOfAVolumeHasNoLinks() {
+    #expect(NodeFingerprint.location(of: "/proc/self/root/proc") == "/proc")
+    #expect(NodeFingerprint.location(of: "/no/such/place") == "/no/such/place")
   }
 
   @Test func cpuinfoOfTwoThreadsOnOneCore() {
