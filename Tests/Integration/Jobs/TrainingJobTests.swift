@@ -48,6 +48,21 @@ import Testing
     }
   }
 
+  @Test func theDiskOfFailedWorkOutlastsGarbageCollection() async throws {
+    try await Scratch.with { scratch in
+      let user = Operator(agent: try await Agent.development(scratch))
+      func run(_ script: String) async throws -> Outcome {
+        let group = Self.once + "ephemeral_disk { sticky = true }"
+        let job = shellJob("train", type: "batch", script: script, group: group)
+        return try await user.run(["job", "run", "-wait", try scratch.write("job.hcl", job)])
+      }
+
+      #expect(try await run("touch /alloc/data/state; exit 1").code != 0)
+      try await user.expect("serai system gc")
+      #expect(try await run("test -e /alloc/data/state").code == 0)
+    }
+  }
+
   @Test func oneCommandRunsOnSeveralNodesAndEndsWithItsLeader() async throws {
     try await Scratch.with { scratch in
       let server = try Agent(scratch, .server, label: "server")

@@ -106,6 +106,9 @@ struct GarbageCollection {
       // Its claims would end with it, and its instances would start on each other's volumes when it is run again.
       if type == .service, !state.hostVolumeClaims(of: key).isEmpty { continue }
 
+      // Batch work that has failed resumes from its disk when it is run again.
+      if state.disks(ofJob: key).contains(where: { job.spec.value.keepsIdleDisks(ofGroup: $0.group) }) { continue }
+
       let evaluations = state.evaluations(ofJob: key)
       let allocations = state.allocations(ofJob: key)
       // It has been dead since its last allocation ended; evaluations that find nothing to do come later, too.
