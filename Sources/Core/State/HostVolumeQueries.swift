@@ -24,6 +24,9 @@ extension StateReader {
       let name = request.source(forAllocation: index)
       guard request.type != "csi", let claim = hostVolumeClaim(of: job, group: group.name, index: index, on: name)
       else { return nil }
+
+      // The claim of edition 0 on a static volume does not say where that is.
+      if claim.volumeID.isNone, claim.nodeID.isNone { return nil }
       if request.sticky { return claim }
 
       // The node may have reported the file system only after the claim was made.

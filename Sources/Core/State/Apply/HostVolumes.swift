@@ -58,11 +58,12 @@ extension State {
       let isClaimedByDefault = claimed.contains(request.source) && !isShared
       guard isClaimedByDefault || request.sticky && !reader.hostVolumes.isEmpty else { continue }
 
-      // A standby is released before its volume arrives.
+      // A standby is released before its volume arrives. The id of a static volume is empty, which reads as `none`.
       let offered = node?.hostVolumes[name]
       let awaited = claimsAwaitedVolumes ? reader.awaitedVolumes(of: allocation) : []
-      let volume = offered.flatMap { Identifier($0.id) } ?? awaited.first { $0.name == name }?.id
-      guard volume != nil || isClaimedByDefault && offered != nil else { continue }
+      guard let volume = offered.flatMap({ Identifier($0.id) }) ?? awaited.first(where: { $0.name == name })?.id else {
+        continue
+      }
 
       var claim = reader.hostVolumeClaim(of: key, group: group.name, index: index, on: name) ?? HostVolumeClaim()
       if claim.id.isNone {
@@ -75,8 +76,8 @@ extension State {
         claim.volumeName = name
         claim.createIndex = reader.index
       }
-      claim.volumeID = volume ?? .none
-      claim.nodeID = volume == nil ? allocation.nodeID : .none
+      claim.volumeID = volume
+      claim.nodeID = volume.isNone && isClaimedByDefault ? allocation.nodeID : .none
       claim.allocID = allocation.id
       claim.modifyIndex = reader.index
       put(claim, in: HostVolumeClaimTable.self, &changes)

@@ -131,6 +131,30 @@ import Testing
     #expect(cluster.reader.hostVolumeClaims(of: key).isEmpty && cluster.running("a").count == 1)
   }
 
+  @Test func aStickyStaticVolumeOfTheFirstEditionTiesNothing() throws {
+    var cluster = try cluster()
+    var other = DynamicHostVolume()
+    other.id = identifier(99)
+    other.namespace = "default"
+    other.name = "other"
+    var change = HostVolumeChange()
+    change.volume = other
+    try cluster.apply(.hostVolumeChange(change))
+
+    var sticky = job(.firstEdition)
+    sticky.editGroup { $0.volumes["data"]?.sticky = true }
+    try cluster.run(sticky)
+    try cluster.settle("a")
+    try #require(cluster.reader.hostVolumeClaims(of: key).count == 1)
+
+    _ = try loseNode(&cluster)
+    try #require(cluster.running("a").count == 1)
+
+    sticky.edition = Job.newestEdition
+    try cluster.run(sticky)
+    #expect(cluster.reader.hostVolumeClaims(of: key).map(\.nodeID) == cluster.running("a").map(\.nodeID))
+  }
+
   @Test func aSystemJobClaimsNothing() throws {
     var cluster = try cluster()
     try cluster.run(job(type: .system))
