@@ -50,6 +50,32 @@ extension Job {
     return problems
   }
 
+  /// The data that the current version keeps, and that this one would give up at once if it were stored in edition 0.
+  package func firstEditionProblems(in state: StateReader) -> [String] {
+    let key = JobKey(namespace ?? "default", id)
+    func isClosed(_ node: Node?) -> Bool { node?.status != .ready || node?.schedulingEligibility != .eligible }
+    let start = "this version is from before jobs waited for their data, and would give up"
+
+    return taskGroups.flatMap { group in
+      let disks = state.disks(ofJob: key).filter { disk in
+        disk.group == group.name && group.requiresDisksByDefault
+          && state.allocation(disk.allocID)?.value.isTerminal == true
+          && (disk.index >= group.count ?? 1 || isClosed(state.node(disk.nodeID)?.value))
+      }
+      let claims = state.bindingClaims(of: key, group: group).filter { claim in
+        let isSticky =
+          !claim.volumeID.isNone && group.volumes.values.contains { $0.sticky && $0.source == claim.volumeName }
+        return !isSticky && claim.allocIndex < group.count ?? 1 && isClosed(state.node(with: claim))
+          && state.allocation(claim.allocID)?.value.isTerminal != false
+      }
+
+      let data = disks.map { "the disk of \($0.instanceName)" } + claims.map { "host volume \"\($0.volumeName)\"" }
+      return data.prefix(1).map {
+        "group \"\(group.name)\": \(start) \($0). To keep that, run its job file with any change, such as another priority"
+      }
+    }
+  }
+
   /// A canary stays with its instance's volume, where it would be a second writer. Another node's volume has other data.
   package func canaryVolumeProblems(in state: StateReader) -> [String] {
     guard type == .service else { return [] }

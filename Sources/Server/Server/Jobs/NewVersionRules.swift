@@ -15,6 +15,9 @@ extension JobAdmission {
     let problems =
       job.ephemeralMountProblems + job.canaryWriterProblems(in: state) + job.canaryVolumeProblems(in: state)
       + renamings + StandaloneChecks.newVersionProblems(of: job)
+    if isKept, repeatsStoredVersion(job, in: state, among: { !$0.hasSafeDefaults }) {
+      return renamings + job.firstEditionProblems(in: state)
+    }
     if problems.isEmpty || !repeatsStoredVersion(job, in: state, among: { _ in true }) { return problems }
     return isKept ? renamings : []
   }

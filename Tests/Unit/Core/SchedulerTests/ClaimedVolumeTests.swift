@@ -125,7 +125,9 @@ import Testing
     let node = cluster.running("a").map(\.nodeID)
     try cluster.run(job())
     #expect(cluster.reader.hostVolumeClaims(of: key).map(\.nodeID) == node)
+    #expect(job(.firstEdition).firstEditionProblems(in: cluster.reader).isEmpty)
     #expect(try loseNode(&cluster).waitCodes["web"] == .volume)
+    #expect(job(.firstEdition).firstEditionProblems(in: cluster.reader).count == 1)
 
     try cluster.run(job(.interchangeable))
     #expect(cluster.reader.hostVolumeClaims(of: key).isEmpty && cluster.running("a").count == 1)

@@ -239,8 +239,12 @@ import Testing
   @Test(arguments: [false, true], [nil, false] as [Bool?])
   func aNewVersionWaitsForItsDiskUnlessItOptsOut(migrates: Bool, required: Bool?) throws {
     var (web, _, old) = try kept(migrate: migrates, required: required)
+    let earlier = job("a", migrate: migrates, required: required)
+    #expect(earlier.firstEditionProblems(in: web.cluster.reader).isEmpty)
+
     try web.lose(old.nodeID)
     #expect(web.live.contains { $0.diskOrder?.action == .create } == (required == false))
+    #expect(earlier.firstEditionProblems(in: web.cluster.reader).count == (required == nil ? 1 : 0))
     guard required == nil else { return }
 
     try web.cluster.apply(.diskChange(DiskChange(givingUp: try #require(web.disk))))
