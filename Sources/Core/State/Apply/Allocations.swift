@@ -59,6 +59,7 @@ extension State {
       }
       put(allocation, replacing: old, &changes)
       releaseGangLeader(after: allocation, &changes)
+      removeUnusedClaims(of: allocation, &changes)
     }
     put(payload.evaluations, &changes)
   }

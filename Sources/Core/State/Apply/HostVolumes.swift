@@ -58,11 +58,12 @@ extension State {
       let isClaimedByDefault = claimed.contains(request.source) && !isShared
       guard isClaimedByDefault || request.sticky && !reader.hostVolumes.isEmpty else { continue }
 
-      // A standby is released before its volume arrives.
+      // A standby is released before its volume arrives. The id of a static volume is empty, which reads as `none`.
       let offered = node?.hostVolumes[name]
       let awaited = claimsAwaitedVolumes ? reader.awaitedVolumes(of: allocation) : []
-      let volume = offered.flatMap { Identifier($0.id) } ?? awaited.first { $0.name == name }?.id
-      guard volume != nil || isClaimedByDefault && offered != nil else { continue }
+      guard let volume = offered.flatMap({ Identifier($0.id) }) ?? awaited.first(where: { $0.name == name })?.id else {
+        continue
+      }
 
       var claim = reader.hostVolumeClaim(of: key, group: group.name, index: index, on: name) ?? HostVolumeClaim()
       if claim.id.isNone {
@@ -75,8 +76,8 @@ extension State {
         claim.volumeName = name
         claim.createIndex = reader.index
       }
-      claim.volumeID = volume ?? .none
-      claim.nodeID = volume == nil ? allocation.nodeID : .none
+      claim.volumeID = volume
+      claim.nodeID = volume.isNone && isClaimedByDefault ? allocation.nodeID : .none
       claim.allocID = allocation.id
       claim.modifyIndex = reader.index
       put(claim, in: HostVolumeClaimTable.self, &changes)
@@ -113,6 +114,17 @@ extension State {
         let written = user.group?.withoutOptOuts.claimableVolumes.map(\.source) ?? []
         claimHostVolumes(for: user, only: begun.filter(written.contains), &changes)
       }
+    }
+  }
+
+  /// A volume that was never written to must not tie an instance to a node that cannot start it. A claim that is older than the
+  /// allocation stays, because a predecessor may have written.
+  mutating func removeUnusedClaims(of allocation: StoredAllocation, _ changes: inout Changes) {
+    guard allocation.hasFailedToStart, allocation.job.value.hasSafeDefaults else { return }
+
+    for claim in reader.hostVolumeClaims(of: allocation.jobKey)
+    where claim.allocID == allocation.id && claim.createIndex == allocation.createIndex {
+      remove(claim.id, from: HostVolumeClaimTable.self, &changes)
     }
   }
 
