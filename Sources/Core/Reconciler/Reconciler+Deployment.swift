@@ -191,7 +191,10 @@ extension GroupRun {
   /// Whether the group waits for an operator, a dependency or capacity. Its deadline then starts anew afterwards.
   private var waitsWithoutDeadline: Bool {
     if isDone || goal.position == nil || goal.isOnEveryNode && ledger[.open] == 0 { return true }
-    if goal.gate == .canaries { return ledger[.healthy] >= goal.wantedCanaries }
+
+    // Where no version is proven, a service's other instances get the target too.
+    let canaries = goal.isOnEveryNode ? ledger[.healthy] : ledger.places(.canary).count { ledger[$0][.healthy] }
+    if goal.gate == .canaries { return canaries >= goal.wantedCanaries }
 
     // An update that has replaced all that ran is not to blame for instances that fit nowhere.
     return ledger[.healthy] > 0 && ledger[.unfinished] == ledger[.unplaced] && goal.isUnproven

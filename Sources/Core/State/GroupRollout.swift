@@ -45,7 +45,7 @@ public struct ValueRollout: Record {
   public enum Status: String, ClosedText {
     /// An allocation did not get healthy with the value, and the others hold it back.
     case halted
-    /// Only records of log format 6 have this. It means the same as no record.
+    /// The promotion, or in log format 6 the halt, is over. The value rolls out like any other.
     case resumed
     /// An operator has let the value through.
     case promoted

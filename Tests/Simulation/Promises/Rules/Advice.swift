@@ -91,8 +91,8 @@ extension ClusterHistory {
     }
 
     let stuck = open.map { job, advice in
-      Violation(
-        advice.isEmpty ? .noAdvice : .adviceFails, at: view.time, "\(job.id) stays \(job.health): \(job.reason)")
+      let rule: Rule = advice.isEmpty ? .noAdvice : .adviceFails
+      return Violation(rule, at: view.time, "\(job.id) stays \(job.health): \(job.reason)")
     }
 
     // A reason that has gone proves nothing.

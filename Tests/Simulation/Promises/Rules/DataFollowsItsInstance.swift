@@ -46,7 +46,7 @@ extension ClusterHistory {
     // From the history, because garbage collection may have removed it.
     return allocations.filter { $0.job.id == new.job.id && $0.first.group == new.first.group }.contains { life in
       let between: AllocationView = life.last
-      let placed: Milliseconds = life.placedBy
+      let placed: Milliseconds = life.firstTime { !$0.isStandby } ?? life.placedBy
       guard between.index == new.first.index, !between.isStandby, old.first.createIndex < between.createIndex,
         between.createIndex < new.first.createIndex
       else { return false }

@@ -15,6 +15,11 @@ extension ClusterHistory {
     return nodes + runs.compactMap { unrest(of: $0, in: view) } + view.jobs.compactMap { unrest(of: $0, in: view) }
   }
 
+  package var hasReservation: Bool {
+    excuses(
+      .noCapacity, if: views.last?.jobs.flatMap(\.groups).contains { $0.waitReason.hasPrefix("reserved") } == true)
+  }
+
   private func isSettled(_ node: NodeView, in view: ClusterView) -> Bool {
     let isOff = steps([.cutPower], from: view.time, to: view.time).contains { $0.node == node.number }
     if isOff, excuses(.askedToWait, if: node.status == "disconnected") { return true }
@@ -105,8 +110,8 @@ extension ClusterHistory {
 
     // The sums know neither reservations, nor which version an instance is to get, nor what a gang needs as a whole.
     let isReserved = job.groups.contains { $0.waitReason.hasPrefix("reserved") } && view.jobs.count > 1
-    let isMixed =
-      job.deployment?.status == "failed" || job.allocations.contains { $0.version != job.version && !$0.hasEnded }
+    let isHeld = job.deployment.map { $0.status == "failed" || !$0.unpromotedGroups.isEmpty } ?? false
+    let isMixed = isHeld || job.allocations.contains { $0.version != job.version && !$0.hasEnded }
     if excuses(.noCapacity, if: isReserved || isMixed || shape(of: job).isGang) { return false }
 
     var fitting = Set(nodes(fitting: group.number, of: job, in: view))

@@ -36,11 +36,8 @@ extension StoredAllocation {
 
   /// Whether it passes its checks, and has not been told to stop or restart.
   func isServing(in state: StateReader) -> Bool {
-    guard passesChecks(in: state), !isStandby, !hasTemplateTurn, !hasRestartGrant,
-      let main = taskStates[SimulatedProcess.mainTask]
-    else {
-      return false
-    }
+    guard passesChecks(in: state), !isStandby, !hasTemplateTurn, !hasRestartGrant else { return false }
+    guard let main = taskStates[SimulatedProcess.mainTask] else { return false }
 
     let sinceStart = main.events.reversed().prefix { $0.type != .started }
     return main.state == .running && !sinceStart.contains { $0.type == .killing || $0.type == .restartSignaled }
@@ -49,9 +46,7 @@ extension StoredAllocation {
   /// Whether it has crashed or failed a check, or replaces an allocation that has.
   var showsFailure: Bool {
     if clientStatus == .failed || rescheduleTracker != nil || deploymentStatus?.healthy == false { return true }
-    if !valuesTriedWhileDown.isEmpty || condition.templates?.phase == .broken || !condition.unsettledTasks.isEmpty {
-      return true
-    }
+    if !valuesTriedWhileDown.isEmpty || templates.phase == .broken || !condition.unsettledTasks.isEmpty { return true }
 
     let hasFallenSick =
       condition.checks.first?.status == .critical && (deploymentStatus?.healthy == true || deploymentID.isNone)

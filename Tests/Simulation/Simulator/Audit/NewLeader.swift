@@ -20,7 +20,6 @@ extension State {
     while let duty = duties.next(state, now: now, features: ClusterFeatures(usesStandbys: true), stopwatch: { 0 }) {
       guard case .propose(let entry) = duty else { continue }
 
-      if case .childJobLaunch = entry { return nil }
       if case .planResult(let plan) = entry {
         let stops = plan.changes.count { $0.stopReason != nil && reader.allocation($0.id)?.value.isTerminal == false }
         if plan.placements.count + stops > 0 { return "a new leader places or stops allocations of \(plan.jobID)" }

@@ -191,7 +191,12 @@ final class CombinedWorkload: Workload {
 
   private var differenceOfNewLeader: [Violation] {
     guard let (host, server) = leader, violations.isEmpty else { return [] }
-    let time = Timestamp(nanoseconds: host.clock.wall(simulator.now))
+
+    // Reservations exist only in the leader's memory.
+    if history.hasReservation { return [] }
+
+    // The present leader may not have seen to what is due at this very moment.
+    let time = Timestamp(nanoseconds: host.clock.wall(simulator.now)) + .milliseconds(-1)
     return server.replica.state.differenceOfNewLeader(at: time).map { [Violation(.leaderDiffers, at: now, $0)] } ?? []
   }
 

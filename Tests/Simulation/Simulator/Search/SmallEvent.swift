@@ -130,16 +130,13 @@ extension SmallCluster {
     fail(.unsettled, "allocations come and go without end")
   }
 
-  /// How many instances a service may have. A new count waits for its canaries, so until then the last one before it holds too.
+  /// How many instances a service may have. A new count waits for its canaries and standbys, so until a deployment has
+  /// succeeded, those since the last stable version hold too.
   private var rightCounts: ClosedRange<Int> {
-    let deployments = state.reader.deployments(ofJob: Self.key).map(\.value)
-    let unpromoted = deployments.filter { $0.taskGroups.values.contains(where: \.awaitsPromotion) }
-    let held = job?.versions.map(\.spec.value).first { version in
-      !unpromoted.contains { $0.jobVersion == version.version }
-    }
-
-    let heldCount = held?.taskGroups[0].count ?? count
-    return min(count, heldCount)...max(count, heldCount)
+    let versions = job?.versions ?? []
+    let recent = versions.prefix((versions.firstIndex(where: \.stable) ?? versions.count) + 1)
+    let counts = recent.compactMap(\.spec.value.taskGroups[0].count)
+    return (counts.min() ?? count)...(counts.max() ?? count)
   }
 
   /// After a wait, a job whose programs are sound has reached its goal, or says why not.
