@@ -107,6 +107,6 @@ final class CatalogStreams: Subsystem {
       id: id, name: configuration.name, region: configuration.region, datacenter: configuration.datacenter,
       rpcAddress: configuration.advertisedRPCAddress, expect: 0, version: "", status: .alive)
     own.listeners = configuration.listeners
-    return ([own] + poolMembers.filter { $0.status == .alive && $0.region == own.region }).sorted { $0.name < $1.name }
+    return ([own] + links.aliveMembers).sorted { $0.name < $1.name }
   }
 }

@@ -143,13 +143,13 @@ final class PeerLinks: Sendable {
       .sorted()
   }
 
-  /// The RPC addresses of the other members that answer. A server of the pool that is no member may have a cluster of its
-  /// own, which has nothing for this one's clients to run: they would end their tasks there.
-  var aliveAddresses: [String] {
+  /// The other members that answer. A server of the pool that is no member may have a cluster of its own, where this one's
+  /// clients would end their tasks. If gossip has no key, it may be a stranger that waits for their tokens.
+  var aliveMembers: [ServerMember] {
     let members = contents.withLock { $0.members }
     return pool.filter { server in
       server.status == .alive && server.region == region && members[ServerID(server.id)] != nil
-    }.map(\.rpcAddress)
+    }
   }
 
   /// Whether a server is too old to take part in the consensus. It would drop the fields of entries that it does not know.

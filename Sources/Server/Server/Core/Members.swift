@@ -15,6 +15,7 @@ extension ServerCore {
       Dictionary(
         members.filter { $0.id != replica.id }.map { ($0.id, MemberAddress($0.address).address) },
         uniquingKeysWith: { first, _ in first }))
+    catalogNews.noteServers()
     if members.count > 1 { nextAutopilotRun = min(nextAutopilotRun, Clock.monotonicNanoseconds) }
   }
 

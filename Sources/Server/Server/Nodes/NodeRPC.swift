@@ -229,7 +229,7 @@ struct NodeRPC: Subsystem {
     var response = NodeHeartbeatResponse()
     response.heartbeatTTL = timeToLive
     response.index = index
-    response.servers = [configuration.advertisedRPCAddress] + links.aliveAddresses
+    response.servers = [configuration.advertisedRPCAddress] + links.aliveMembers.map(\.rpcAddress)
     response.status = status
     response.clusterID = reader.clusterID
     response.enforcesACLs = configuration.acl.isEnabled

@@ -77,6 +77,27 @@ extension RPCStream {
     try await server.remove()
   }
 
+  @Test func onlyAMemberOfRaftIsListedAsAServer() async throws {
+    let cluster = try await TestServer()
+    let node = try await FakeNode(cluster, "one")
+    func listedNames() async throws -> Set<String> {
+      let rows = try await node.follow(["\(CatalogTopic(.servers))": 0]).batch().updates.flatMap(\.rows)
+      return Set(rows.flatMap { $0.records?.instances.map(\.node.name) ?? [] })
+    }
+
+    let other = ServerMember(
+      id: Identifier(high: 2, low: 1), name: "other.global", region: "global", datacenter: "dc1",
+      rpcAddress: "127.0.0.1:2", expect: 1, version: "1", status: .alive, life: 1, logFormat: 7)
+    cluster.server.poolChanged(.joined(other))
+    #expect(try await !listedNames().contains("other"))
+
+    cluster.server.links.setJoinable(other.id, true)
+    await cluster.server.core.poolChanged()
+    try await until("the new member is listed") { try await listedNames().contains("other") }
+    await node.close()
+    try await cluster.remove()
+  }
+
   @Test func aTopicMayBeLargerThanAMessage() async throws {
     let server = try await TestServer()
     let node = try await FakeNode(server, "one")

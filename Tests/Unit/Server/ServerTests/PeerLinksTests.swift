@@ -24,10 +24,10 @@ import Transport
     ] {
       links.apply(change)
     }
-    #expect(links.aliveAddresses == [])
+    #expect(links.aliveMembers.map(\.rpcAddress) == [])
     links.setMembers([ServerID(2): "10.0.0.9:4647", ServerID(3): "10.0.0.3:4647"])
     // Where gossip has it now.
-    #expect(links.aliveAddresses == ["10.0.0.2:4647"])
+    #expect(links.aliveMembers.map(\.rpcAddress) == ["10.0.0.2:4647"])
   }
 
   @Test func aServerThatGossipForgotIsAskedAgainWhetherItMayJoin() {
