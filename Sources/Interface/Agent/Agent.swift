@@ -488,6 +488,11 @@ final class Agent: Sendable {
     {
       logger.warn("enabling or disabling TLS requires a restart; the TLS configuration is unchanged")
     } else {
+      if rpc != nil, running.server != nil, let files, let endpoint = running.endpoint,
+        let serverPath = directory.withLock({ $0?.directory.serverPath })
+      {
+        try ServerNameCheck(serverPath: serverPath, endpoint: endpoint).follow(files)
+      }
       if let http { try replaceHTTPSecurity(http) }
       if let rpc { running.endpoint?.security = rpc }
       if let files { certificates.watch(files.contents) }

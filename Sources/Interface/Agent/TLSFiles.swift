@@ -30,6 +30,10 @@ struct TLSFiles {
     }
   }
 
+  /// The name that a server's certificate has in this region.
+  var serverName: String { RPCSecurity.serverName(in: region) }
+  var hasServerName: Bool { contents.chain[0].dnsNames.contains(serverName) }
+
   /// For RPC; nil when it is plain.
   func rpc() throws(ConfigurationError) -> RPCSecurity? {
     guard section.enableRPC else { return nil }
@@ -38,7 +42,7 @@ struct TLSFiles {
         credentials: try TLSCredentials(
           authority: authority, certificate: certificate, key: key, object: section.certFile))
       security.protocols = protocols
-      security.serverName = section.verifyServerHostname == true ? RPCSecurity.serverName(in: region) : nil
+      security.serverName = section.verifyServerHostname == true ? serverName : nil
       security.acceptsPlain = section.rpcUpgradeMode
       return security
     } catch {

@@ -195,6 +195,25 @@ import Testing
     }
   }
 
+  @Test func aServerKeepsItsNameUntilItHasToldItsClientsToStopChecking() async throws {
+    try await Scratch.with { scratch in
+      let certificates = try await Certificates(scratch)
+      let server = try Agent(scratch, .server, label: "server", settings: certificates.block("server", http: false))
+      try await server.start()
+      let text = try Files.readText("\(scratch.folder)/server.hcl")
+      func reload(withCertificateOf kind: String, until logged: String) async throws {
+        let unchecked = text.replacing("verify_server_hostname = true", with: "verify_server_hostname = false")
+        try scratch.write("server.hcl", unchecked.replacing("global-server-nomad", with: "global-\(kind)-nomad"))
+        kill(try server.pid, SIGHUP)
+        try await until(logged, orSay: { server.logText }) { server.logText.contains(logged) }
+      }
+
+      try await reload(withCertificateOf: "client", until: "the other agents would refuse this server")
+      try await reload(withCertificateOf: "server", until: "configuration reloaded")
+      try await reload(withCertificateOf: "client", until: "the TLS certificate was replaced")
+    }
+  }
+
   @Test func twoAuthoritiesAreTrustedTogetherAndHaveTheirOwnNames() async throws {
     try await Scratch.with { scratch in
       let old = try await Certificates(scratch, "old")

@@ -34,21 +34,14 @@ extension Settings {
     }
   }
 
-  /// Stands in for a `verify_server_hostname` that is not written. Nil if that is done, or cannot be.
+  /// Applies `verify_server_hostname`, and returns what stands in for one that is not written. Nil if that is done, or cannot be.
   func serverNameWatch(for endpoint: RPCEndpoint, serverPath: String) throws -> ServerNameWatch? {
-    guard configuration.tls.omitsServerNameCheck else { return nil }
-    let marker = serverPath + "/verify-server-hostname"
-    if Files.exists(marker) {
-      endpoint.requireServerNames()
-      return nil
-    }
+    guard configuration.tls.enableRPC, let files = try TLSFiles(configuration) else { return nil }
+    let check = ServerNameCheck(serverPath: serverPath, endpoint: endpoint)
+    try check.follow(files)
 
-    let names = try TLSFiles(configuration)?.contents.chain[0].dnsNames ?? []
-    guard names.contains(RPCSecurity.serverName(in: configuration.region)) else { return nil }
-    return ServerNameWatch(hadPeers: PoolFiles(folder: serverPath).hasPeers) {
-      try Files.replace(marker, with: [], durable: true)
-      endpoint.requireServerNames()
-    }
+    guard configuration.tls.omitsServerNameCheck, files.hasServerName, !endpoint.requiresServerNames else { return nil }
+    return ServerNameWatch(hadPeers: PoolFiles(folder: serverPath).hasPeers) { try check.set(true) }
   }
 
   /// Lets the operator's agents on this machine connect without a token, at each address that the server listens on.
@@ -85,7 +78,8 @@ extension Settings {
     if !hasKey, !Self.isLoopback(serfHost) {
       found.append(
         Finding(
-          .warning, "access", "gossip has no key: anyone who can reach its port can disturb the list of servers",
+          .warning, "access",
+          "gossip has no key: anyone who can reach its port can cut the servers off from each other",
           fix: "give all servers one server { encrypt } from `serai operator gossip keyring generate`, and restart them"
         ))
     }
