@@ -110,8 +110,10 @@ let volumeRestore: Command = .init(
   invocation.terminal.print("Volume \"\(volume.name)\" is restored, and its jobs can start")
   if volume.backups.contains(where: { $0.id == transfer.id }) {
     let asCommandTarget = invocation.commandTarget(volume.id.description, in: volume.namespace)
+    // On another node this is a copy from an earlier time, so restoring it would not undo this command.
+    let kept = transfer.target == begun.nodeID ? "The replaced data" : "An older copy that lay on this node"
     invocation.terminal.print(
-      "The replaced data is kept: `serai volume restore -at \(transfer.id.short) \(asCommandTarget)`")
+      "\(kept) is kept: `serai volume restore -at \(transfer.id.short) \(asCommandTarget)`")
   }
   return 0
 }
