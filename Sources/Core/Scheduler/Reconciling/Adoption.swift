@@ -62,12 +62,6 @@ private struct GroupAdoption {
     var records = JobRecords.Group()
     records.rollout = rollout
 
-    func place(of allocation: StoredAllocation) -> Instance.Place {
-      Instance.Place(
-        index: Int(allocation.nameIndex), node: job.runsOnEveryNode ? allocation.nodeID : .none,
-        isCanary: job.type == .service && allocation.isCanary)
-    }
-
     var instances = Dictionary(grouping: own, by: place).mapValues {
       instance(at: place(of: $0[0]), $0, records.rollout)
     }
@@ -80,6 +74,12 @@ private struct GroupAdoption {
       records.instances.set(place, Shared(instance))
     }
     return records
+  }
+
+  private func place(of allocation: StoredAllocation) -> Instance.Place {
+    Instance.Place(
+      index: Int(allocation.nameIndex), node: job.runsOnEveryNode ? allocation.nodeID : .none,
+      isCanary: job.type == .service && allocation.isCanary)
   }
 
   // MARK: The group
@@ -100,7 +100,11 @@ private struct GroupAdoption {
     if deployment == nil, !own.isEmpty { rollout.proven = target }
 
     rollout.values = stored.format6.values.filter { $0.group == name && $0.status != .resumed }
-    for allocation in own where !allocation.isTerminal {
+
+    // A halt outlasts the allocations that have held its value back. While none runs, each instance's last one tells of it.
+    let isRunning = own.contains { !$0.isTerminal && $0.clientStatus == .running }
+    var seen: Set<Instance.Place> = []
+    for allocation in own where isRunning ? !allocation.isTerminal : seen.insert(place(of: allocation)).inserted {
       guard let order = allocation.templateOrder, order.verdict == .halt || order.verdict == .force else { continue }
       for value in order.changes where !rollout.values.contains(where: { [$0.candidate].has(value) }) {
         rollout.values.append(
