@@ -114,6 +114,9 @@ import Testing
       try await app.waitForDeployment()
       try await agent.succeeds("job", "scale", "-detach", "app", "2")
       #expect(try await app.next(after: &seen) == "first", "a higher count")
+      try await agent.succeeds("job", "stop", "-detach", "-purge", "app")
+      try await app.submit(version: 2)
+      #expect(["first", "second"].contains(try await app.next(after: &seen)), "a new job")
       try await agent.stop("app")
     }
   }

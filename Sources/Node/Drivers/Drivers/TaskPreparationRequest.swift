@@ -23,6 +23,8 @@ public struct TaskPreparationRequest: Sendable {
   public var generation: UInt64 = 0
   /// Whether `generation` is a parent's. Its launches count as one version, however many there are.
   public var isLaunch: Bool = false
+  /// Whether the job has had no earlier version. That is true of every launch.
+  public var isFirstVersion: Bool = false
   /// Whether a digest that the registry has dropped is an error. Otherwise the tag is pulled.
   public var insistsOnDigest: Bool = false
   /// Where a pull may connect; nil for anywhere.

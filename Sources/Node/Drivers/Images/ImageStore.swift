@@ -100,6 +100,11 @@ public final class ImageStore: Sendable {
     } ?? nil
   }
 
+  /// What a tag stood for when it was last pulled; nil if it is not cached.
+  public func cachedDigest(of reference: ImageReference) async -> String? {
+    try? await ifPresent { $0.index.withLock { $0.image(for: reference)?.name.digest } } ?? nil
+  }
+
   /// Whether an operator has loaded an image under this name.
   public func isLoaded(_ reference: ImageReference) async -> Bool {
     // A store that cannot be opened fails the pull that follows.

@@ -112,6 +112,10 @@ public struct ContainerDriver: SupervisedDriver {
 
     // People deploy `latest` by stopping and starting its job, so that start must not succeed with the old image.
     request.fallbackDigest = task.earlierDigests[name] ?? (isLatest ? nil : task.repeatedDigests[name])
+    if request.fallbackDigest == nil, !isLatest, task.isFirstVersion {
+      // It replaces no image, so it cannot pass for a deployment of a push. Nodes without their registry can still begin jobs.
+      request.fallbackDigest = await images.cachedDigest(of: request.reference)
+    }
     request.generation = task.generation
     request.reusesAnswer = task.isLaunch && !isLatest
     let image: Image = try await images.pull(request, holder: holder) { progress($0.description) }

@@ -116,6 +116,7 @@ final class DriverHook: TaskHook {
 
     let history: ImageHistory = context.plan.allocation.imageHistory ?? ImageHistory()
     request.repeatedDigests = history.digests
+    request.isFirstVersion = context.plan.job.version ?? 0 == 0
     request.isLaunch = history.parentIndex != 0
     request.generation = context.plan.job.isLongRunning ? context.plan.job.jobModifyIndex ?? 0 : history.parentIndex
 
