@@ -141,9 +141,9 @@ extension Goal {
     guard isLongRunning else { return }
 
     // An instance that fits nowhere would hold up every stop for ever. But a node that a rollout has emptied must count.
-    if holder == nil, member.record.isUnplaced, !isOnEveryNode || member.record.standing != .owed {
-      return summary[.unplaced] = true
-    }
+    let isExcused = isOnEveryNode ? member.record.standing != .owed : summary[.missing] || summary[.queued]
+    if holder == nil, member.record.isUnplaced, isExcused { return summary[.unplaced] = true }
+
     summary[.down] = !summary[.available]
     summary[.downToMoves] = holder?.isAvailableToMoves != true
     summary[.unsteady] = !summary[.steady]

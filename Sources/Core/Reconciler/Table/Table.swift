@@ -168,7 +168,8 @@ extension Goal {
       return record
     }
 
-    if holder.serves, record.standing == .fallen { record.standing = .sound }
+    // A node that was lost starts afresh when it returns.
+    if holder.serves || holder.isLost, record.standing == .fallen { record.standing = .sound }
     if holder.isLive, holder.isHealthy {
       record.standing = .sound
       if holder.stored?.value.isCanary == false { record.goodVersion = holder.version }

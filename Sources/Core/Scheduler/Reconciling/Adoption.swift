@@ -128,11 +128,11 @@ private struct GroupAdoption {
       missing -= 1
     }
 
-    // An open gate adds them by itself.
+    // An open gate adds them by itself, but a new version may close it.
     let isOpen = deployment.map {
       $0.status != .failed && $0.status != .paused && $0.taskGroups[name]?.awaitsPromotion != true
     }
-    guard isOpen == false, target == job.version else { return }
+    guard isOpen == false || target != job.version else { return }
     let free = (0..<count).map { Instance.Place(index: $0) }.filter { instances[$0]?.isRetired != false }
     for place in free.prefix(max(missing, 0)) { instances[place, default: Instance(at: place)].isRetired = false }
   }

@@ -84,7 +84,7 @@ extension SchedulingRun {
 
   /// Whether an allocation that was told to migrate runs on until the budget allows its stop, also if its node has been closed since.
   private func awaitsRestart(_ allocation: StoredAllocation) -> Bool {
-    allocation.desiredTransition.prepare == true && isWorthKeeping(allocation) && !state.isDraining(allocation.nodeID)
+    allocation.desiredTransition.prepare == true && isWorthKeeping(allocation)
   }
 
   /// The order in which allocations get their places.

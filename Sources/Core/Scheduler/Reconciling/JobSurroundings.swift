@@ -200,8 +200,6 @@ extension Node {
 }
 
 extension StateReader {
-  func isDraining(_ node: Identifier) -> Bool { self.node(node)?.value.drainStrategy != nil }
-
   /// Whether a node has missed its heartbeat or is gone, and replacement is not on hold.
   func isCutOff(_ node: Identifier) -> Bool { [.down, .disconnected].contains(contact(withNode: node)) }
 }

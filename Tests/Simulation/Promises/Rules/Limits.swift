@@ -27,9 +27,8 @@ extension ClusterHistory {
 
   /// An original does not count against the replacement that has stood in for it while it was disconnected.
   private func isReturnedCopy(_ one: AllocationView, of other: AllocationView) -> Bool {
-    guard one.group == other.group, one.index == other.index, !shape(revision: one.revision).isOnEveryNode else {
-      return false
-    }
+    guard one.group == other.group, one.index == other.index else { return false }
+    if shape(revision: one.revision).isOnEveryNode { return false }
     return [one, other].contains { allocation($0.id)?.wasEver { $0.clientStatus == "unknown" } == true }
   }
 

@@ -25,14 +25,21 @@ struct BudgetCount {
       $0.groupName == group.name && $0.job.value.createIndex == first.job.value.createIndex
         && !$0.isStandby && !$0.isExtraCanary && $0.createIndex <= before.index
     }
-    let serving = Set(allocations.filter { $0.isServing(in: after) }.map(AuditedInstance.init))
+
+    // A plan's turns come after its stops, and are judged by themselves.
+    let areStops = after.allocation(first.id)?.value.isServerTerminal == true
+    let up = allocations.filter {
+      let earlier = areStops && $0.hasTemplateTurn ? before.allocation($0.id)?.value : nil
+      return $0.isServing(in: after) || earlier?.isServing(in: before) == true
+    }
+    let serving = Set(up.map(AuditedInstance.init))
 
     self.group = group
     self.allocations = allocations
     self.serving = serving
     state = after
-    let withVerdict = allocations.filter { before.allocation($0.id)?.value.deploymentStatus?.healthy != nil }
-    judged = Set(withVerdict.filter { $0.isServing(in: after) }.map(AuditedInstance.init))
+    judged = Set(
+      up.filter { before.allocation($0.id)?.value.deploymentStatus?.healthy != nil }.map(AuditedInstance.init))
     let running = allocations.compactMap { before.allocation($0.id)?.value }.filter { !$0.isTerminal && !$0.isStandby }
     let highestCount = running.compactMap(\.group?.count).max() ?? 0
     reachedCount = min(highestCount, Self.countUntilPromotion(of: first, after) ?? highestCount)
@@ -66,9 +73,9 @@ struct BudgetCount {
     let deployment = state.currentDeployment(ofJob: victims[0].jobKey)
     let isUpdating = deployment?.status == .running && deployment?.taskGroups[group.name]?.awaitsPromotion == false
     let delayed = allocations.filter {
-      $0.clientStatus == .failed && $0.nextAllocation.isNone && !$0.isServerTerminal
-        && !(isUpdating && $0.version != deployment?.jobVersion)
-        && state.evaluation($0.followupEvalID)?.value.status == .pending
+      let isOver = isUpdating && $0.version != deployment?.jobVersion || $0.desiredTransition.forceReschedule == true
+      guard $0.clientStatus == .failed, !$0.isServerTerminal, $0.nextAllocation.isNone, !isOver else { return false }
+      return state.evaluation($0.followupEvalID)?.value.waitUntil ?? .zeroValue > state.time + .seconds(1)
     }
 
     // A higher count holds once the update has reached an instance.
