@@ -6,7 +6,7 @@ import Testing
 /// Parsing, defaults, validation and display don't count.
 @Suite struct JobFieldTests {
   private static let actingModules = [
-    "Node", "Core/Model/Mesh", "Core/Replica", "Core/Scheduler", "Core/State", "Server/Server",
+    "Node", "Core/Model/Mesh", "Core/Reconciler", "Core/Replica", "Core/Scheduler", "Core/State", "Server/Server",
   ]
 
   /// Types whose blocks are refused as a whole, with a text of the refusal.
