@@ -190,7 +190,8 @@ extension GroupRun {
 
   /// Whether the group waits for an operator, a dependency or capacity. Its deadline then starts anew afterwards.
   private var waitsWithoutDeadline: Bool {
-    if isDone || goal.position == nil || goal.isOnEveryNode && ledger[.open] + ledger[.live] == 0 { return true }
+    let hasNoNode = goal.isOnEveryNode && ledger[.open] + ledger[.lingering] == 0
+    if isDone || goal.position == nil || hasNoNode { return true }
 
     // Where no version is proven, a service's other instances get the target too.
     let canaries = goal.isOnEveryNode ? ledger[.healthy] : ledger.places(.canary).count { ledger[$0][.healthy] }

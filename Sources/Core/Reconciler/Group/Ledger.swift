@@ -39,6 +39,8 @@ package enum Mark: UInt8, CaseIterable, Sendable {
   case open
   /// It has a copy that is to go on.
   case live
+  /// It runs on although an operator has closed its node.
+  case lingering
   case serving, available
   /// It serves, and not only because its restart has yet to begin or a check has no result.
   case steady

@@ -34,6 +34,7 @@ extension Goal {
 
     summary[.instance] = !member.place.isCanary
     summary[.open] = !member.place.isCanary && member.fit == .open
+    summary[.lingering] = member.fit == .closed && member.liveHolder?.isReachable == true
     if isGang { return summary }
 
     markWaits(of: member, &summary)
