@@ -269,11 +269,12 @@ final class GroupStatus {
     isChanging = placed > 0
   }
 
-  /// Says why an unreachable allocation is not replaced, where its `disconnect` block or its disk is the cause.
+  /// Says why an unreachable allocation is not replaced, where its `disconnect` block, its disk or a claim is the cause.
   private func explainUnreachable(_ found: HealthCondition) -> HealthCondition {
     // Only the first of equal conditions is shown.
     guard (condition?.severity).isBelow(found.severity),
-      let text = sentence(for: waits.filter { $0.code == .disconnected || $0.code == .disk })
+      let text = sentence(
+        for: waits.filter { $0.code == .disconnected || $0.code == .disk || $0.shortage?.claim != nil })
     else {
       return found
     }

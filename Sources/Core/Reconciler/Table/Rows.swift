@@ -356,6 +356,11 @@ extension Goal {
     guard let original = one.stored?.value, let replacement = other.stored?.value else { return true }
 
     if one.isForcedToMove != other.isForcedToMove { return other.isForcedToMove }
+
+    // A disk is handed over only once its holder has ended, so this replacement has started empty.
+    let hasDisk = one.job.value.hasSafeDefaults && original.diskOrder != nil && original.hasData
+    if hasDisk, disconnect.reconcile != .keepReplacement { return true }
+
     if one.version != other.version { return one.version > other.version }
     if original.diskOrder != nil, !original.hasData, replacement.hasData { return false }
     if wantsMove(one) != wantsMove(other) { return wantsMove(other) }

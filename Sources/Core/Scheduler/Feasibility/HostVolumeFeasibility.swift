@@ -66,7 +66,7 @@ extension GroupRequirement {
 }
 
 extension SchedulingRun {
-  /// Removes the nodes that have another volume under the name of one that the instance has claimed.
+  /// Removes the nodes that have another volume under the name of one that the instance has claimed, or has used on a network file system.
   /// - Returns: those nodes, for the figures of the placement, and a claim that has removed any.
   func excludeByClaims(_ candidates: inout [Int32], for request: PlacementRequest, of group: TaskGroup)
     -> (nodes: [(slot: Int, reason: String)], claim: HostVolumeClaim?)
@@ -74,7 +74,8 @@ extension SchedulingRun {
     var excluded: [(slot: Int, reason: String)] = []
     var decisive: HostVolumeClaim?
 
-    for claim in state.bindingClaims(of: key, group: group, index: request.nameIndex) {
+    let claims = state.bindingClaims(of: key, group: group, index: request.nameIndex)
+    for claim in claims {
       candidates.removeAll { slot in
         guard let node = columns.nodes[Int(slot)]?.value, node.hostVolumes[claim.volumeName] != nil,
           !claim.isMet(on: node)
@@ -85,6 +86,30 @@ extension SchedulingRun {
         return true
       }
     }
+
+    // Nothing is claimed on a network file system, but a local directory of the same name lacks its files all the same.
+    for volume in job?.value.claimedVolumes(of: group) ?? [] where !volume.perAlloc {
+      let name = volume.source
+      guard !claims.contains(where: { $0.volumeName == name }), hasUsedNetworkVolume(name, in: group) else { continue }
+
+      candidates.removeAll { slot in
+        guard let node = columns.nodes[Int(slot)]?.value, node.hostVolumes[name] != nil,
+          !state.isOnNetwork(volume: name, of: node)
+        else { return false }
+
+        excluded.append((Int(slot), "host volume is not on the network file system"))
+        return true
+      }
+    }
     return (excluded, decisive)
+  }
+
+  private func hasUsedNetworkVolume(_ name: String, in group: TaskGroup) -> Bool {
+    state.allocations(ofJob: key).lazy.map(\.value).contains { allocation in
+      guard allocation.groupName == group.name, allocation.job.value.createIndex == job?.value.createIndex,
+        let node = state.node(allocation.nodeID)?.value, state.isOnNetwork(volume: name, of: node)
+      else { return false }
+      return !allocation.hasFailedToStart && allocation.hostVolumeRequests.contains { $0.source == name }
+    }
   }
 }

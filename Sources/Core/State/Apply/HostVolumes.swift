@@ -128,6 +128,19 @@ extension State {
     }
   }
 
+  /// When a disconnected original stays, its replacement's claims go back to it. Otherwise the next update would change the data.
+  mutating func returnHostVolumeClaims(of replacement: StoredAllocation, _ changes: inout Changes) {
+    let key = replacement.jobKey
+    guard replacement.job.value.hasSafeDefaults,
+      reader.hostVolumeClaims(of: key).contains(where: { $0.allocID == replacement.id })
+    else { return }
+
+    let copies = reader.allocations(ofJob: key).map(\.value).filter {
+      $0.name == replacement.name && $0.createIndex < replacement.createIndex && !$0.isTerminal && !$0.isStandby
+    }
+    if let original = copies.min(by: { $0.createIndex < $1.createIndex }) { claimHostVolumes(for: original, &changes) }
+  }
+
   mutating func removeHostVolumeClaims(of job: JobKey, _ changes: inout Changes) {
     for claim in reader.hostVolumeClaims(of: job) { remove(claim.id, from: HostVolumeClaimTable.self, &changes) }
   }

@@ -256,6 +256,7 @@ extension State {
     if let description = change.desiredDescription {
       allocation.desiredDescription = description
       allocation.plannedStopReason = change.stopReason
+      if change.stopReason == .originalKept { returnHostVolumeClaims(of: allocation, &changes) }
     }
     if let status = change.clientStatus {
       if status == .unknown, allocation.clientStatus != .unknown { note(status, in: &allocation) }

@@ -157,6 +157,57 @@ import Testing
     #expect(cluster.reader.hostVolumeClaims(of: key).map(\.nodeID) == cluster.running("a").map(\.nodeID))
   }
 
+  @Test(arguments: [Use.writer, .interchangeable]) func aWriterDoesNotLeaveANetworkFileSystem(use: Use) throws {
+    var cluster = Cluster()
+    var node = makeNode(1)
+    node.hostVolumes["data"] = HostVolumeInfo()
+    node.attributes[Node.networkAttribute(ofVolume: "data")] = "nfs4"
+    try cluster.add(node)
+    try cluster.run(job(use))
+    try cluster.settle("a")
+
+    var local = makeNode(2)
+    local.hostVolumes["data"] = HostVolumeInfo()
+    try cluster.add(local)
+    _ = try loseNode(&cluster)
+    #expect(cluster.running("a").isEmpty == use.stays)
+  }
+
+  @Test(arguments: ["keep_original", "keep_replacement"])
+  func theClaimEndsUpWithTheCopyThatStays(reconcile: String) throws {
+    var cluster = try cluster()
+    var patient = job()
+    patient.editGroup { group in
+      group.disconnect = DisconnectStrategy()
+      group.disconnect?.lostAfter = .hours(1)
+      group.disconnect?.reconcile = reconcile
+    }
+    try cluster.run(patient)
+    try cluster.settle("a")
+    let original = try #require(cluster.running("a").first)
+
+    try cluster.setStatus(original.nodeID, .disconnected)
+    try cluster.evaluate("a", .nodeUpdate)
+    let waiting = DryRun(
+      ClusterSnapshot(cluster.state, now: cluster.now, features: .init(usesStandbys: false)), queue: nil)
+    let health = JobHealth(of: try #require(cluster.reader.job(key)), in: cluster.reader, waits: WaitReport(waiting))
+    #expect(health.reason.contains("claim delete"))
+
+    var change = HostVolumeChange()
+    change.removedClaim = try #require(cluster.reader.hostVolumeClaims(of: key).first).id
+    try cluster.apply(.hostVolumeChange(change))
+    try cluster.evaluate("a", .nodeUpdate)
+    let replacement = try #require(cluster.running("a").first { $0.id != original.id })
+
+    try cluster.setStatus(original.nodeID, .ready)
+    for copy in [original, replacement] { try cluster.report(copy.id, .running, healthy: true) }
+    try cluster.evaluate("a", .nodeUpdate)
+
+    let kept = reconcile == "keep_original" ? original : replacement
+    #expect(cluster.running("a").map(\.id) == [kept.id])
+    #expect(cluster.reader.hostVolumeClaims(of: key).map(\.nodeID) == [kept.nodeID])
+  }
+
   @Test func aSystemJobClaimsNothing() throws {
     var cluster = try cluster()
     try cluster.run(job(type: .system))

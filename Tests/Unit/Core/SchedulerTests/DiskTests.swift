@@ -212,6 +212,42 @@ import Testing
     #expect(web.disk?.allocID == (isHealthy ? nil : old.id))
   }
 
+  @Test(arguments: ["best_score", "keep_replacement"])
+  func aReturningOriginalBeatsAnEmptyReplacement(reconcile: String) throws {
+    var patient = job("a", migrate: true, required: false)
+    patient.edition = Job.newestEdition
+    patient.editGroup { group in
+      group.disconnect = DisconnectStrategy()
+      group.disconnect?.lostAfter = .hours(1)
+      group.disconnect?.reconcile = reconcile
+    }
+    var web = try ServingCluster(patient)
+    try web.decideDisks()
+    let original = web.live[0]
+    try web.reach(.ready, in: original, status: .running)
+    try web.report(original) { $0.condition?.disk = DiskProgress(.inUse, of: DiskOrder(.use)) }
+
+    try web.cluster.setStatus(original.nodeID, .disconnected)
+    try web.evaluate()
+    try web.decideDisks()
+    let replacement = try #require(web.live.first { $0.id != original.id })
+    try web.reach(.ready, in: replacement, status: .running)
+    try web.report(replacement, healthy: true)
+
+    // Only the replacement gets this version, which would decide for it.
+    patient.priority = 60
+    try web.run(patient)
+    try web.report(replacement, healthy: true)
+
+    try web.cluster.setStatus(original.nodeID, .ready)
+    try web.report(original) { $0.condition?.disk = DiskProgress(.inUse, of: DiskOrder(.use)) }
+    try web.evaluate()
+    try web.decideDisks()
+
+    let kept = reconcile == "best_score" ? original : replacement
+    #expect(web.live.map(\.id) == [kept.id] && web.disk?.allocID == kept.id)
+  }
+
   @Test func aCanaryHasADiskOfItsOwn() throws {
     var (web, old) = try adopted(job("a"))
     var next = job("b")
