@@ -7,7 +7,11 @@ import State
 extension SchedulingRun {
   /// The node with the data. Until all servers store disks, that is the previous allocation's.
   func nodeWithData(for request: PlacementRequest, of group: TaskGroup) -> Identifier? {
-    disk(for: request, of: group)?.nodeID ?? request.previous?.value.nodeID
+    if let disk = disk(for: request, of: group) { return disk.nodeID }
+    guard let previous = request.previous?.value else { return nil }
+
+    // Its empty disk has been given up, so that the instance can leave a node that cannot start it.
+    return previous.job.value.hasSafeDefaults && previous.hasFailedToStart ? nil : previous.nodeID
   }
 
   /// The disk that ties a placement to its node; nil if the placement may go elsewhere.

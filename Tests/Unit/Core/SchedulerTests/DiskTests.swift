@@ -386,6 +386,12 @@ import Testing
     }
     try web.decideDisks()
     #expect((web.disk != nil) == hasStarted)
+
+    let failed = try #require(web.cluster.allocations("web").first)
+    try web.cluster.transition([failed.id]) { $0.forceReschedule = true }
+    try web.evaluate()
+    let next = try #require(web.live.first { $0.id != failed.id })
+    #expect((next.nodeID == failed.nodeID) == hasStarted)
   }
 
   @Test(arguments: [0, Job.newestEdition]) func whatGivesADiskUpSaysSo(edition: Int) throws {
