@@ -119,6 +119,7 @@ final class Agent: Sendable {
       server.attach(endpoint)
       let membership = try await startMembership(server, endpoint, identity, paths.directory.serverPath, rpcPort)
       parts.withLock { $0.membership = membership }
+      server.shareOwnEntry { [weak membership] in membership?.servers.first }
       publishTags()
       let autoscaler: AutoscalerService? = try await AutoscalerService.start(
         configuration.server.autoscaler, server: server, logger: logger.named("autoscaler"))
@@ -333,13 +334,17 @@ final class Agent: Sendable {
     } catch {
       logger.warn("other servers cannot gossip with this one: check advertise.serf", ["error": error.message])
     }
+    let onChange: @Sendable (ServerMemberChange) -> Void = { [weak self] change in
+      let membership: Membership? = self?.parts.withLock { $0.membership }
+      server.poolChanged(change, hasKey: membership?.isEncrypted == true)
+    }
     do throws(MembershipError) {
-      return try Membership(configuration, beside: endpoint, logger: logger) { server.poolChanged($0) }
+      return try Membership(configuration, beside: endpoint, logger: logger, onChange: onChange)
     } catch {
       // A development agent has nobody to gossip with: it takes another port when a second one runs on this host.
       guard settings.isDevelopment, configuration.port == MembershipConfiguration.defaultPort else { throw error }
       configuration.port = 0
-      return try Membership(configuration, beside: endpoint, logger: logger) { server.poolChanged($0) }
+      return try Membership(configuration, beside: endpoint, logger: logger, onChange: onChange)
     }
   }
 

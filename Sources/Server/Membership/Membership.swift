@@ -86,7 +86,8 @@ public final class Membership: Sendable {
       if !Files.exists(keyFile) { disk.write(keyFile, KeyRingFile.encode(driver.view.keys)) }
     } else if configuration.bindHost != "localhost", IPAddress(configuration.bindHost)?.isLoopback != true {
       logger.warn(
-        "gossip is not encrypted: anyone who can reach the port can change the server membership (server.encrypt)")
+        "gossip is not encrypted: anyone who can reach the port can list false servers and hide new ones (server.encrypt)"
+      )
     }
   }
 

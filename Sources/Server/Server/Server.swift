@@ -1,3 +1,4 @@
+internal import Async
 internal import ClusterTrust
 public import Codec
 internal import Linux
@@ -197,14 +198,34 @@ public final class Server: Subsystem {
   public func waitForCore() async { _ = await core.instant() }
 
   /// Takes in what gossip learned of another server. Never blocks; changes of one server come in order.
-  public func poolChanged(_ change: ServerMemberChange) {
+  /// - Parameter hasKey: gossip is encrypted, so that only a server can have said this.
+  public func poolChanged(_ change: ServerMemberChange, hasKey: Bool = true) {
     guard change.member.id != id else {
       // Where this server is, it knows itself.
       Task { await joining.reportDuplicate(change.member) }
       return
     }
     if change.member.status == .alive, let refusal = change.member.refusal { logger.error(refusal) }
-    links.apply(change)
+
+    // Plain RPC proves nothing. And a server that has closed refuses it, so one that is closing would never learn of that.
+    let hasPlainRPC: Bool = configuration.gate.map { $0.mode != .closed } ?? false
+    if hasKey || hasPlainRPC {
+      links.apply(change)
+      return announcePool()
+    }
+    links.doubt(change) { [self] in
+      var backoff = Backoff(first: .milliseconds(100), limit: .seconds(1))
+      while await !links.verify(change) {
+        guard await sleep(for: backoff.next()) else { return }
+      }
+      announcePool()
+    }
+  }
+
+  /// Lets other servers read this one's entry in the gossip pool by RPC, where nobody can forge it.
+  public func shareOwnEntry(_ read: @escaping @Sendable () -> ServerMember?) { joining.ownEntry.set(read) }
+
+  private func announcePool() {
     core.catalogNews.noteServers()
     Task { await core.poolChanged() }
   }

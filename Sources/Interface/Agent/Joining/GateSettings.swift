@@ -79,7 +79,7 @@ extension Settings {
       found.append(
         Finding(
           .warning, "access",
-          "gossip has no key: anyone who can reach its port can cut the servers off from each other",
+          "gossip has no key: anyone who can reach its port can list false servers, and hide new or moved ones",
           fix: "give all servers one server { encrypt } from `serai operator gossip keyring generate`, and restart them"
         ))
     }
@@ -93,8 +93,8 @@ extension TLSSection {
 }
 
 extension Membership {
-  /// Encrypts the gossip of a cluster that closes without a key. Otherwise a stranger could announce servers, and have the leader
-  /// remove real ones.
+  /// Encrypts the gossip of a cluster that closes without a key. Otherwise a stranger could list false servers, and hide new
+  /// ones.
   func takeKey(from gate: ServerGate) throws {
     guard gate.mode != .open, let ca = gate.ca else { return }
     // On loopback, further servers join without a token, and so without the CA.

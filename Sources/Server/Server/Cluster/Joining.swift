@@ -80,6 +80,8 @@ public struct Joining: Subsystem {
   let foreign: LogOnce = LogOnce()
   let disagreeing: LogOnce = LogOnce()
   let silent: UnresponsiveServers = UnresponsiveServers()
+  /// Reads this server's own entry in the gossip pool.
+  let ownEntry: Callback<@Sendable () -> ServerMember?> = Callback()
 
   private static let callTimeout = Duration.seconds(2)
 
@@ -131,7 +133,7 @@ public struct Joining: Subsystem {
   /// A server of the pool with this one's identity is this one under its old name, or has a copy of its data directory.
   func reportDuplicate(_ member: ServerMember) async {
     guard member.status == .alive, member.rpcAddress != configuration.advertisedRPCAddress,
-      let answer = try? await probe(member), answer.id == id, foreign.insert(id)
+      (try? await probe(member)) != nil, foreign.insert(id)
     else { return }
     logger.error(
       "another server is running with a copy of this server's data directory and so has the same identity: "
@@ -141,7 +143,9 @@ public struct Joining: Subsystem {
   }
 
   private func probe(_ server: ServerMember) async throws -> ProbeAnswer {
-    try Binary.decode(ProbeAnswer.self, fromPeer: try await ask(server, ServerRPC.probe, []))
+    let answer = try Binary.decode(ProbeAnswer.self, fromPeer: try await ask(server, ServerRPC.probe, []))
+    guard answer.id == server.id else { throw RPCError(.unavailable, "server \(answer.id) answers there instead") }
+    return answer
   }
 
   /// Asks a server that is to be in one cluster with this one. Gossip gets through where RPC does not: behind a packet
@@ -224,6 +228,8 @@ public struct Joining: Subsystem {
     answer.id = id
     answer.isBlank = await core.isBlank
     answer.members = raftStatus.peers.map(\.id)
+    answer.record = ownEntry.action?().map { ServerRecord($0) }
+    answer.isStarting = answer.record == nil
     return answer
   }
 

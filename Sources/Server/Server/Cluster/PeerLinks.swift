@@ -21,7 +21,10 @@ final class PeerLinks: Sendable {
     var inbox: CoreInbox?
     /// Where members were reached when they became members.
     var members: [ServerID: String] = [:]
+    /// What is believed of the other servers, by name. Only this decides anything about a member.
     var pool: [String: ServerMember] = [:]
+    /// What gossip without a key has last said of a name, until that is verified.
+    var rumours: [String: (change: ServerMemberChange, check: Task<Void, Never>)] = [:]
     /// Members that gossip has forgotten, or whose name another server has by now.
     var gone: [ServerID: ServerMember] = [:]
     /// What servers of the pool that are no members said of themselves.
@@ -36,6 +39,41 @@ final class PeerLinks: Sendable {
 
     func address(of server: ServerID) -> String? {
       pool.values.first { !$0.id.isNone && ServerID($0.id) == server }?.rpcAddress ?? members[server]
+    }
+
+    /// The pool, and the rumoured servers that contradict nothing in it.
+    var listed: [ServerMember] {
+      var listed = Array(pool.values)
+      for rumoured in rumours.values.map(\.change.member).sorted(by: { $0.life > $1.life })
+      where !listed.contains(where: { $0.id == rumoured.id || $0.name == rumoured.name }) {
+        listed.append(rumoured)
+      }
+      return listed
+    }
+
+    mutating func apply(_ change: ServerMemberChange) {
+      let (member, former) = (change.member, pool[change.member.name])
+      // One that has another name now is known to gossip under both, and what becomes of the old one says nothing of it.
+      let others = pool.values.filter {
+        !$0.id.isNone && ServerID($0.id) == ServerID(member.id) && $0.name != member.name
+      }
+      var isGone = others.contains { $0.life > member.life }
+      if case .removed = change { isGone = true }
+      if isGone {
+        pool[member.name] = nil
+      } else {
+        for other in others { pool[other.name] = nil }
+        pool[member.name] = member
+        gone[ServerID(member.id)] = nil
+      }
+
+      let present: Set<ServerID> = Set(pool.values.map { ServerID($0.id) })
+      joinable = joinable.filter { present.contains($0.key) }
+      refusals = [:]
+      for server in pool.values { refusals[ServerID(server.id)] = server.refusal }
+
+      guard let former, members[ServerID(former.id)] != nil, !present.contains(ServerID(former.id)) else { return }
+      gone[ServerID(former.id)] = former
     }
   }
 
@@ -70,11 +108,12 @@ final class PeerLinks: Sendable {
 
   /// Ends all connections.
   func close() {
-    let links = contents.withLock { contents in
+    let (links, checks) = contents.withLock { contents in
       contents.isClosed = true
       defer { contents.links = [:] }
-      return Array(contents.links.values)
+      return (Array(contents.links.values), contents.rumours.values.map(\.check))
     }
+    for check in checks { check.cancel() }
     for link in links { link.close() }
   }
 
@@ -94,33 +133,53 @@ final class PeerLinks: Sendable {
     closeLinksOfMovedServers()
   }
 
-  /// What gossip learned of another server.
+  /// Believes what gossip learned of another server.
   func apply(_ change: ServerMemberChange) {
+    let outdated = contents.withLock { contents in
+      contents.apply(change)
+      return contents.rumours.removeValue(forKey: change.member.name)
+    }
+    outdated?.check.cancel()
+    closeLinksOfMovedServers()
+  }
+
+  /// Notes what anybody may have said of another server.
+  /// - Parameter check: runs until newer news of that name cancels it. See `verify`.
+  func doubt(_ rumour: ServerMemberChange, check: @escaping @Sendable () async -> Void) {
+    let outdated: Task<Void, Never>? = contents.withLock { contents in
+      if contents.isClosed { return nil }
+      return contents.rumours.updateValue((rumour, Task { await check() }), forKey: rumour.member.name)?.check
+    }
+    outdated?.cancel()
+  }
+
+  /// Replaces a rumour by what has proven true, unless there is newer news.
+  func settle(_ rumour: ServerMemberChange, as facts: [ServerMemberChange]) {
     contents.withLock { contents in
-      let (member, former) = (change.member, contents.pool[change.member.name])
-      // One that has another name now is known to gossip under both, and what becomes of the old one says nothing of it.
-      let others = contents.pool.values.filter { !$0.id.isNone && $0.id == member.id && $0.name != member.name }
-      var isGone = others.contains { $0.life > member.life }
-      if case .removed = change { isGone = true }
-      if isGone {
-        contents.pool[member.name] = nil
-      } else {
-        for other in others { contents.pool[other.name] = nil }
-        contents.pool[member.name] = member
-        contents.gone[ServerID(member.id)] = nil
-      }
-
-      let present: Set<ServerID> = Set(contents.pool.values.map { ServerID($0.id) })
-      contents.joinable = contents.joinable.filter { present.contains($0.key) }
-      contents.refusals = [:]
-      for server in contents.pool.values { contents.refusals[ServerID(server.id)] = server.refusal }
-
-      guard let former, contents.members[ServerID(former.id)] != nil,
-        !contents.pool.values.contains(where: { $0.id == former.id })
-      else { return }
-      contents.gone[ServerID(former.id)] = former
+      // A cancelled check takes a server that lives for a silent one.
+      guard !Task.isCancelled, contents.rumours[rumour.member.name]?.change == rumour else { return }
+      contents.rumours[rumour.member.name] = nil
+      for fact in facts { contents.apply(fact) }
     }
     closeLinksOfMovedServers()
+  }
+
+  /// What is known, apart from rumours, of the server that gossip calls gone. Nil if it is neither believed in nor a member.
+  func knownServer(rumouredAs rumoured: ServerMember) -> ServerMember? {
+    contents.withLock { contents in
+      if let believed = contents.pool[rumoured.name] { return believed }
+
+      // A member that was down before this server started is still removed by `server force-leave`.
+      guard rumoured.status == .left, let address = contents.members[ServerID(rumoured.id)],
+        !contents.pool.values.contains(where: { ServerID($0.id) == ServerID(rumoured.id) })
+      else { return nil }
+      var member = rumoured
+      member.rpcAddress = address
+      member.region = region
+      // A made-up life could outrank the real one for ever.
+      member.life = 0
+      return member
+    }
   }
 
   /// Another server may answer at a server's old address, as when two restart and swap their addresses. A connection there
@@ -134,20 +193,19 @@ final class PeerLinks: Sendable {
     for link in outdated.values { link.close() }
   }
 
-  /// The other servers that gossip knows, by name.
-  var pool: [ServerMember] { contents.withLock { $0.pool.values.sorted { $0.name < $1.name } } }
+  /// The other servers that gossip knows, by name. Some may be mere rumours: send nothing to their addresses but by RPC.
+  var pool: [ServerMember] { contents.withLock { $0.listed }.sorted { $0.name < $1.name } }
 
   /// The other regions with a server that has not left, in order.
   var otherRegions: [String] {
-    contents.withLock { Set($0.pool.values.lazy.filter { $0.status != .left }.map(\.region)) }.subtracting([region])
-      .sorted()
+    Set(pool.filter { $0.status != .left }.map(\.region)).subtracting([region]).sorted()
   }
 
   /// The other members that answer. A server of the pool that is no member may have a cluster of its own, where this one's
   /// clients would end their tasks. If gossip has no key, it may be a stranger that waits for their tokens.
   var aliveMembers: [ServerMember] {
-    let members = contents.withLock { $0.members }
-    return pool.filter { server in
+    let (members, believed) = contents.withLock { ($0.members, Array($0.pool.values)) }
+    return believed.sorted { $0.name < $1.name }.filter { server in
       server.status == .alive && server.region == region && members[ServerID(server.id)] != nil
     }
   }
@@ -182,10 +240,10 @@ final class PeerLinks: Sendable {
   /// Servers of the pool that answer and of whom it is not known whether they may become members.
   var unknownCandidates: [ServerMember] {
     contents.withLock { contents in
-      contents.pool.values.filter { member in
+      contents.listed.filter { member in
         let id = ServerID(member.id)
         return member.status == .alive && member.region == region && !member.id.isNone && contents.members[id] == nil
-          && contents.joinable[id] != true && contents.refusals[id] == nil
+          && contents.joinable[id] != true && member.refusal == nil
       }
     }
   }

@@ -60,11 +60,17 @@ struct ProbeAnswer: Record {
   var isBlank = false
   /// The members of its cluster, as far as it knows.
   var members: [Identifier] = []
+  /// What it gossips of itself. Nil while it is starting, and from an older server, for which gossip has to be believed.
+  var record: ServerRecord?
+  /// Its gossip has not begun yet.
+  var isStarting: Bool = false
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "ID", &id)
     v.field(2, "IsBlank", &isBlank)
     v.field(3, "Members", &members)
+    v.field(4, "Record", &record)
+    v.field(5, "IsStarting", &isStarting)
   }
 }
 
