@@ -80,7 +80,7 @@ package final class Reconciler {
   private(set) var formerTarget: UInt64?
   private var rewritesRecords: Bool
 
-  var job: Job { input.job.value }
+  var job: Job { _read { yield input.job.value } }
 
   package init(_ input: Input, in world: any Surroundings, planner: any Planner) {
     self.input = input

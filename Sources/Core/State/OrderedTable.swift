@@ -14,8 +14,8 @@
 public struct OrderedTable<Key: Comparable & Sendable, Value: Sendable>: Sendable {
   /// Entries in a leaf and children of an inner node, at most. The entries of a set of identifiers hold no references and are
   /// copied in one piece: there, more entries in a leaf cost less than more leaves.
-  @usableFromInline static var leafCapacity: Int { MemoryLayout<Value>.size == 0 ? 96 : 12 }
-  @usableFromInline static var innerCapacity: Int { 16 }
+  @inlinable static var leafCapacity: Int { MemoryLayout<Value>.size == 0 ? 96 : 12 }
+  @inlinable static var innerCapacity: Int { 16 }
 
   @usableFromInline struct Entry: Sendable {
     @usableFromInline var key: Key
@@ -63,14 +63,16 @@ public struct OrderedTable<Key: Comparable & Sendable, Value: Sendable>: Sendabl
   }
 
   @usableFromInline var root = Node.leaf([])
-  /// The number of entries.
-  public private(set) var count = 0
+  @usableFromInline var entryCount: Int = 0
 
   /// An empty table.
   public init() {}
 
+  /// The number of entries.
+  @inlinable public var count: Int { entryCount }
+
   /// Whether there are no entries.
-  public var isEmpty: Bool { count == 0 }
+  @inlinable public var isEmpty: Bool { count == 0 }
 
   /// The entry with the lowest key.
   @inlinable public var lowest: (key: Key, value: Value)? { isEmpty ? nil : first { _ in true } }
@@ -84,7 +86,7 @@ public struct OrderedTable<Key: Comparable & Sendable, Value: Sendable>: Sendabl
   /// node.
   init(ascending keys: [Key], value: Value) {
     self.init()
-    count = keys.count
+    entryCount = keys.count
     if keys.isEmpty { return }
     var nodes = Self.pieces(of: keys, atMost: Self.leafCapacity * 3 / 4).map { part in
       Child(key: part[part.startIndex], node: .leaf(part.map { Entry(key: $0, value: value) }))
@@ -114,10 +116,10 @@ public struct OrderedTable<Key: Comparable & Sendable, Value: Sendable>: Sendabl
 
   /// Sets the value of a key and returns the one it replaces.
   @discardableResult
-  public mutating func set(_ key: Key, _ value: Value) -> Value? {
+  @inlinable public mutating func set(_ key: Key, _ value: Value) -> Value? {
     let old = root.set(key, value)
     if old == nil {
-      count += 1
+      entryCount += 1
       if let right = root.splitIfFull() { root = .inner([Child(key: right.key, node: root), right]) }
     }
     return old
@@ -125,9 +127,9 @@ public struct OrderedTable<Key: Comparable & Sendable, Value: Sendable>: Sendabl
 
   /// Removes a key and returns its value.
   @discardableResult
-  public mutating func remove(_ key: Key) -> Value? {
+  @inlinable public mutating func remove(_ key: Key) -> Value? {
     guard let old = root.remove(key) else { return nil }
-    count -= 1
+    entryCount -= 1
     if case .inner(let children) = root, children.count == 1 { root = children[0].node }
     return old
   }
@@ -148,7 +150,7 @@ public struct OrderedTable<Key: Comparable & Sendable, Value: Sendable>: Sendabl
 extension OrderedTable.Node {
   enum Modified { case absent, kept, emptied }
 
-  mutating func set(_ key: Key, _ value: Value) -> Value? {
+  @inlinable mutating func set(_ key: Key, _ value: Value) -> Value? {
     switch self {
     case .inner(var children):
       self = .leaf([])
@@ -171,7 +173,7 @@ extension OrderedTable.Node {
     }
   }
 
-  mutating func remove(_ key: Key) -> Value? {
+  @inlinable mutating func remove(_ key: Key) -> Value? {
     switch self {
     case .inner(var children):
       self = .leaf([])
@@ -205,7 +207,7 @@ extension OrderedTable.Node {
   }
 
   /// The upper half with its lowest key, when the node holds more than it may.
-  mutating func splitIfFull() -> OrderedTable.Child? {
+  @inlinable mutating func splitIfFull() -> OrderedTable.Child? {
     switch self {
     case .leaf(let entries):
       guard entries.count > OrderedTable.leafCapacity else { return nil }
@@ -221,7 +223,7 @@ extension OrderedTable.Node {
   }
 
   /// How much of the node is used, and how much there may be.
-  private var filling: (size: Int, capacity: Int) {
+  @inlinable var filling: (size: Int, capacity: Int) {
     switch self {
     case .leaf(let entries): (entries.count, OrderedTable.leafCapacity)
     case .inner(let children): (children.count, OrderedTable.innerCapacity)
@@ -229,7 +231,7 @@ extension OrderedTable.Node {
   }
 
   /// Joins child `at` with a neighbour when both together leave room to grow.
-  private static func mergeIfSmall(_ children: inout [OrderedTable.Child], _ at: Int) {
+  @inlinable static func mergeIfSmall(_ children: inout [OrderedTable.Child], _ at: Int) {
     let (size, capacity) = children[at].node.filling
     guard size < capacity / 4, children.count > 1 else { return }
     let left = at > 0 ? at - 1 : at
@@ -291,5 +293,5 @@ extension OrderedTable: Sequence {
   @inlinable public func from(_ key: Key) -> IteratorSequence<Iterator> { IteratorSequence(Iterator(root, from: key)) }
 
   /// As `count`, so that `map` and friends reserve room at once.
-  public var underestimatedCount: Int { count }
+  @inlinable public var underestimatedCount: Int { count }
 }

@@ -31,6 +31,8 @@ package final class Goal {
   let rollout: GroupRollout
   /// That of the target version.
   let deployment: Deployment?
+  /// The group's part in that deployment, unless it has ended.
+  let progress: DeploymentState?
   /// Nil if all instances change at once.
   let strategy: UpdateStrategy?
   let disconnect: DisconnectPolicy
@@ -47,6 +49,7 @@ package final class Goal {
     self.rollout = rollout
     self.deployment = deployment
     self.world = world
+    progress = deployment?.isActive == true ? deployment?.taskGroups[group.name] : nil
     strategy = spec.value.rollingUpdate(of: group)
     disconnect = DisconnectPolicy(group)
 
@@ -66,14 +69,12 @@ package final class Goal {
       proven: rollout.proven, values: rollout.values, isSealed: rollout.isSealed)
   }
 
-  var job: Job { spec.value }
+  var job: Job { _read { yield spec.value } }
   var target: UInt64 { spec.value.version ?? 0 }
   var isLongRunning: Bool { spec.value.isLongRunning }
   var isOnEveryNode: Bool { spec.value.runsOnEveryNode }
   var isGang: Bool { spec.value.gang == true }
 
-  /// The group's part in a deployment that has not ended.
-  var progress: DeploymentState? { deployment?.isActive == true ? deployment?.taskGroups[group.name] : nil }
   var wantedCanaries: Int { progress.map { $0.awaitsPromotion ? $0.desiredCanaries : 0 } ?? 0 }
 
   /// How many instances the job asks for: in all, or on each node.

@@ -105,9 +105,14 @@ extension SchedulingRun {
   }
 
   private func hasUsedNetworkVolume(_ name: String, in group: TaskGroup) -> Bool {
-    state.allocations(ofJob: key).lazy.map(\.value).contains { allocation in
-      guard allocation.groupName == group.name, allocation.job.value.createIndex == job?.value.createIndex,
-        let node = state.node(allocation.nodeID)?.value, state.isOnNetwork(volume: name, of: node)
+    // Few volumes are on a network. Only those are worth reading the job's allocations for, and only up to the first user.
+    let nodes = columns.nodes.compactMap(\.self).filter { state.isOnNetwork(volume: name, of: $0.value) }
+    guard !nodes.isEmpty, let ids = state.allocationsByJob[key] else { return false }
+
+    let onNetwork = Set(nodes.map(\.value.id))
+    return ids.contains { id, _ in
+      guard let allocation = state.allocation(id)?.value, onNetwork.contains(allocation.nodeID),
+        allocation.groupName == group.name, allocation.job.value.createIndex == job?.value.createIndex
       else { return false }
       return !allocation.hasFailedToStart && allocation.hostVolumeRequests.contains { $0.source == name }
     }
