@@ -203,20 +203,14 @@ class JobTests(BrowserTest):
         self.link("Deployments").click()
         self.see("failed")
 
-    def test_scaling_after_a_failed_deployment_shows_the_warning(self):
-        def deploy(seconds, status):
-            job = shell_job("web", f"sleep {seconds}")
-            job["TaskGroups"][0]["Update"]["Canary"] = 1
-            self.agent.register(job)
-            self.agent.require(status, lambda: (self.agent.call("GET", "/v1/job/web/deployment") or {}).get("Status") == status)
-
-        deploy(600, "successful")
-        deploy(601, "running")
-        self.visit("jobs/web@default")
-        self.act("Fail")
-        self.button("Revert to version 0").wait_for()
-        self.act("Scale", {"Count": "2"})
-        self.see("Scaled. Warning: version 1: its deployment has failed", ".toasts")
+    def test_scaling_shows_the_servers_warning(self):
+        job = shell_job("cache", "sleep 600", count=2)
+        job["TaskGroups"][0]["EphemeralDisk"] = {"Sticky": True, "Required": False, "SizeMB": 50}
+        self.agent.register(job)
+        self.visit("jobs/cache@default")
+        self.see("healthy", ".heading")
+        self.act("Scale", {"Count": "1"})
+        self.see("are scaled away give up their sticky disks", ".toasts")
 
     def test_a_job_is_scaled_restarted_stopped_and_started(self):
         self.expect_failures("404")  # The job has no source.
