@@ -68,23 +68,25 @@ import Testing
   }
 
   /// The image of a machine that was a server, started beside it under another name.
-  @Test func aCopyOfALeadersDataDirectoryIsToldOfAndDoesNotMoveIt() async throws {
+  @Test func aCopyOfAServerStartsOnlyOnceTheOriginalIsGone() async throws {
     try await ServerGroup.ofThree(settings: Self.quick) { scratch, group, leader, original in
       try await original.terminate()
       let folder = scratch.folder + "/image"
       try #require(try await scratch.run("/bin/cp", ["-a", original.dataFolder, folder]).code == 0)
       try await original.start()
-      try await leader.succeeds("operator", "raft", "transfer-leadership", "-peer-address", original.rpcAddress)
       let copy = try Agent(
         scratch, .server, label: "copy",
-        serverSettings: "server_join {\n retry_join = [\"\(original.serfAddress)\"]\n}", dataFolder: folder, expect: 3)
+        serverSettings: "server_join {\n retry_join = [\"\(leader.serfAddress)\"]\n}", dataFolder: folder, expect: 3)
+
       try copy.launch()
-      for server in [original, copy] {
-        try await until("both say so", orSay: { group.logs }) {
-          server.logText.contains("a copy of this server's data directory")
-        }
-      }
-      try #require(!original.logText.contains("updating the address of server"), "\(group.logs)")
+      _ = try await copy.waitForEnd()
+      let refusal = "a copy of the data directory of the server at \(original.rpcAddress)"
+      try #require(copy.logText.contains(refusal), "\(copy.logText)")
+      try #require(!leader.logText.contains("updating the address of server"), "\(group.logs)")
+
+      try await original.kill()
+      try copy.launch()
+      try await until("the copy starts", orSay: { copy.logText }) { copy.logText.contains("agent is ready") }
       try await copy.kill()
     }
   }

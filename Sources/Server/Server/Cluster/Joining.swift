@@ -5,7 +5,7 @@ internal import Locks
 internal import Log
 internal import Model
 internal import Raft
-internal import Transport
+public import Transport
 
 /// To whom a server that has no cluster yet has given its word that it will be in theirs.
 final class BootstrapReservation: Sendable {
@@ -128,6 +128,31 @@ public struct Joining: Subsystem {
   public func answers(_ name: String) async -> Bool {
     guard let server = links.pool.first(where: { $0.name == name && $0.status == .alive }) else { return false }
     return (try? await probe(server)) != nil
+  }
+
+  /// Throws if this server has a copy of the data directory of a member that still runs. Call it before `Server.attach`.
+  ///
+  /// To the other servers, such a copy looks like the member after a move, so it would get the member's seat and vote. Only the
+  /// copy can stop that, because its first message of the consensus already draws the leader's messages to it.
+  public func refuseToRunAsCopy(asking endpoint: RPCEndpoint) async throws(ServerError) {
+    let peers = raftStatus.peers
+    guard peers.count > 1, let recorded = peers.first(where: { $0.serverID == ServerID(id) })?.address,
+      recorded != configuration.advertisedRPCAddress
+    else { return }
+
+    // After a real move, nobody answers at the recorded address, or another server does.
+    guard let connection = try? await endpoint.connect(to: recorded, timeout: Self.callTimeout) else { return }
+    defer { connection.close() }
+    guard let bytes = try? await connection.call(method: ServerRPC.probe, body: [], timeout: Self.callTimeout),
+      let answer = try? Binary.decode(ProbeAnswer.self, fromPeer: bytes), answer.id == id
+    else { return }
+    // This server answers there itself if only its advertised address has changed.
+    if answer.isStarting { return }
+
+    throw ServerError(
+      .conflict,
+      "this server has a copy of the data directory of the server at \(recorded), which is running. To add a server, "
+        + "delete <data_dir>/server here (the rest may hold volumes) and join it as a new one")
   }
 
   /// A server of the pool with this one's identity is this one under its old name, or has a copy of its data directory.
