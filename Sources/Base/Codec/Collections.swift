@@ -176,7 +176,8 @@ extension Dictionary: FieldValue where Key == String, Value: FieldValue {
   }
   /// As the structural diff compares and shows it.
   public var tree: FieldTree {
-    .map(keys.sorted().compactMap { key in self[key].map { FieldTree.Member(name: key, options: [], tree: $0.tree) } })
+    let names = sortedKeys(Array(keys))
+    return .map(names.compactMap { key in self[key].map { FieldTree.Member(name: key, options: [], tree: $0.tree) } })
   }
 }
 
