@@ -174,6 +174,26 @@ import Transport
     }
   }
 
+  /// The client's call waits for the election, and so meets a leader that has not applied its log yet.
+  @Test(.enabled(if: isRoot, needsRoot)) func serversThatAllRestartKnowTheirClient() async throws {
+    try await ServerGroup.ofThree { scratch, group, leader, _ in
+      let client = try Agent(scratch, .clientOf(group.servers), label: "client")
+      try await client.start()
+      try await leader.submit("sleeper", shellJob("sleeper", script: "sleep 86400"))
+      _ = try await leader.allocation(of: "sleeper", being: "running")
+
+      let agents = group.servers + [client]
+      for _ in 0..<3 {
+        for agent in agents { try await agent.kill() }
+        for agent in agents { try agent.launch() }
+        for agent in agents { try await agent.waitUntilHealthy() }
+      }
+
+      #expect(!client.logText.contains("another cluster's"))
+      try await leader.stop("sleeper")
+    }
+  }
+
   @Test func aSavedStateIsInspectedAndRestoredHereAndInANewCluster() async throws {
     try await Scratch.with { scratch in
       let group = try ServerGroup(scratch, 3)

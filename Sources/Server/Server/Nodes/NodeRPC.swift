@@ -162,6 +162,8 @@ struct NodeRPC: Subsystem {
       throw RPCError(
         .invalid, "node pool \"all\" is reserved, because it contains every node: set another node_pool")
     }
+    // A leader that is still taking over has not applied its log, and would refuse its own nodes as strangers.
+    try await catchUpBeforeRefusal()
     try await refuseForeignNode(request)
     try await identities.requireIntroduction(request, isVouchedFor: isVouchedFor)
     await ensureClusterID()
