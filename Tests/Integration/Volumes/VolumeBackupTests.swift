@@ -141,6 +141,10 @@ import Testing
         return last?["NodeID"]?.stringValue == cluster.nodes[0] && last?["ReplacedData"] == false
       }
       try await user.expect("ls \(old); cat \(old)/rows", prints: "later\nrows\nthird\n")
+
+      // The node still has a record of the deleted copy when the job's standby arrives.
+      try await until("the backup has ended") { try await cluster.volume()["Transfer"] == nil }
+      try await user.expect("rm -r \(old); serai volume move -node one data >&2; cat \(old)/rows", prints: "second\n")
     }
   }
 

@@ -24,6 +24,8 @@ package final class HostVolumeHook: TaskHook {
     let names = context.plan.group.volumes.values.filter { $0.type != "csi" }.map {
       $0.source(forAllocation: context.plan.index)
     }
+    // What this node has meanwhile may be an old copy, or the record of one that an operator has deleted to make room.
+    if names.contains(where: { configured[$0] == nil }), try await !hasPredecessorHere(context) { return .ready }
     for name in names where offered[name] == nil {
       if await dynamic.problem(ofVolumeNamed: name) == nil { return .ready }
     }
@@ -42,6 +44,11 @@ package final class HostVolumeHook: TaskHook {
       throw .setup(problem)
     }
     return .deferred(problem, because: cause)
+  }
+
+  private func hasPredecessorHere(_ context: isolated any HookContext) async throws(HookFailure) -> Bool {
+    let directory: String = "\(Files.parent(of: context.directory.path))/\(context.plan.allocation.previousAllocation)"
+    return try await context.blocking("look for the previous allocation") { Files.exists(directory) }
   }
 
   package func prerun(_ task: HookTask, in context: isolated any HookContext) async throws(HookFailure) {
