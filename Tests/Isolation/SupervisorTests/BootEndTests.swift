@@ -1,3 +1,5 @@
+import Isolation
+import Linux
 import TestKit
 import Testing
 
@@ -22,6 +24,19 @@ import Testing
     try end.noteOrderlyEnd()
     _ = try end.takeOrderlyEnd(isSameBoot: true)
     #expect(try !end.takeOrderlyEnd(isSameBoot: false), "the power was cut under the next supervisor")
+  }
+
+  @Test func aRecordThatAPowerCutHasEmptiedNamesNoRunningTask() throws {
+    let runtime = RuntimeDirectory(path: folder.path)
+    let task = runtime.task("web")
+    try Files.makeDirectories(task.path)
+    try Files.replace(task.recordPath, with: [])
+
+    _ = try runtime.noteBoot()
+    #expect(throws: SystemError.self) { try RecordedTasks.root(ofTask: "web", in: folder.path) }
+
+    try Files.replace(folder.path + "/boot", with: Array("an earlier boot\n".utf8))
+    #expect(try RecordedTasks.root(ofTask: "web", in: folder.path) == nil)
   }
 
   @Test func notInABootWhoseAgentHasInterruptedTasks() throws {

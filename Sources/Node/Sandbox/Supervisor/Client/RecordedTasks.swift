@@ -17,7 +17,7 @@ public enum RecordedTasks {
   /// A task's root; nil unless the task runs in one. Blocks.
   public static func root(ofTask id: String, in runtimeDirectory: String) throws(SystemError) -> RunningRoot? {
     let runtime: RuntimeDirectory = .init(path: runtimeDirectory)
-    guard let record = try runtime.task(id).readRecord() else { return nil }
+    guard try !runtime.isOfEarlierBoot(), let record = try runtime.task(id).readRecord() else { return nil }
     return RunningRoot(of: record.spec.sandbox, pid: record.pid, templates: runtime.templatesPath)
   }
 }

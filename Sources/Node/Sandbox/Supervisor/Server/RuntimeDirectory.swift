@@ -48,6 +48,12 @@ struct RuntimeDirectory {
     return before == nil || before == id
   }
 
+  /// Whether the host has started again since the last supervisor. No recorded task runs then, and a power cut may have emptied records.
+  func isOfEarlierBoot() throws(SystemError) -> Bool {
+    guard let noted = try? Files.readText(path + "/boot") else { return false }
+    return try noted != Proc.bootID() + "\n"
+  }
+
   func task(_ id: String) -> TaskDirectory { TaskDirectory(path: "\(tasksPath)/\(id)") }
 
   /// The ids of all task directories, sorted.
