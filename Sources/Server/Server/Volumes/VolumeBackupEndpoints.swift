@@ -78,8 +78,8 @@ public struct VolumeBackupEndpoints: Subsystem {
 
   static let noNode: ServerError = .init(
     .conflict,
-    "no node can make the backup: the volume's node must be upgraded, and unless the backup goes to S3, "
-      + "its pool needs a second node that is ready and upgraded")
+    "no node can take the backup: add a second node to the volume's pool, or back up to S3. "
+      + "The nodes must be ready, and run Serai 0.6 or later")
 
   /// The backups that can be restored now, oldest first.
   public func list(_ query: Query) async throws(ServerError) -> [VolumeBackup] {
