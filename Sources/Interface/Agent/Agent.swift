@@ -116,7 +116,7 @@ final class Agent: Sendable {
         serverConfiguration,
         logger: logger.named("server"), clock: { Timestamp(nanoseconds: Clock.realtimeNanoseconds) })
       parts.withLock { $0.server = server }
-      try await server.joining.refuseToRunAsCopy(asking: endpoint)
+      try await ServerCopyCheck(serverPath: paths.directory.serverPath).refuseCopy(server, asking: endpoint)
       server.attach(endpoint)
       let membership = try await startMembership(server, endpoint, identity, paths.directory.serverPath, rpcPort)
       parts.withLock { $0.membership = membership }

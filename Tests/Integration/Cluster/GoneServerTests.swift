@@ -68,7 +68,7 @@ import Testing
   }
 
   /// The image of a machine that was a server, started beside it under another name.
-  @Test func aCopyOfAServerStartsOnlyOnceTheOriginalIsGone() async throws {
+  @Test func aCopyOfARunningServerStaysOutWhileTheOriginalIsDown() async throws {
     try await ServerGroup.ofThree(settings: Self.quick) { scratch, group, leader, original in
       try await original.terminate()
       let folder = scratch.folder + "/image"
@@ -84,7 +84,14 @@ import Testing
       try #require(copy.logText.contains(refusal), "\(copy.logText)")
       try #require(!leader.logText.contains("updating the address of server"), "\(group.logs)")
 
+      // A service manager tries again, also while the original restarts.
       try await original.kill()
+      try copy.launch()
+      _ = try await copy.waitForEnd()
+      try #require(copy.logText.contains(refusal) && !copy.logText.contains("agent is ready"), "\(copy.logText)")
+
+      // Without the stored refusal, it is a server that has moved.
+      try #require(try await scratch.run("/bin/rm", [folder + "/server/copy-of"]).code == 0)
       try copy.launch()
       try await until("the copy starts", orSay: { copy.logText }) { copy.logText.contains("agent is ready") }
       try await copy.kill()

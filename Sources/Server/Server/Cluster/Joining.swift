@@ -130,29 +130,22 @@ public struct Joining: Subsystem {
     return (try? await probe(server)) != nil
   }
 
-  /// Throws if this server has a copy of the data directory of a member that still runs. Call it before `Server.attach`.
-  ///
-  /// To the other servers, such a copy looks like the member after a move, so it would get the member's seat and vote. Only the
-  /// copy can stop that, because its first message of the consensus already draws the leader's messages to it.
-  public func refuseToRunAsCopy(asking endpoint: RPCEndpoint) async throws(ServerError) {
+  /// The address of a running member whose data directory this server has a copy of. Call it before `Server.attach`.
+  public func addressOfOriginal(asking endpoint: RPCEndpoint) async -> String? {
     let peers = raftStatus.peers
     guard peers.count > 1, let recorded = peers.first(where: { $0.serverID == ServerID(id) })?.address,
       recorded != configuration.advertisedRPCAddress
-    else { return }
+    else { return nil }
 
     // After a real move, nobody answers at the recorded address, or another server does.
-    guard let connection = try? await endpoint.connect(to: recorded, timeout: Self.callTimeout) else { return }
+    guard let connection = try? await endpoint.connect(to: recorded, timeout: Self.callTimeout) else { return nil }
     defer { connection.close() }
     guard let bytes = try? await connection.call(method: ServerRPC.probe, body: [], timeout: Self.callTimeout),
       let answer = try? Binary.decode(ProbeAnswer.self, fromPeer: bytes), answer.id == id
-    else { return }
-    // This server answers there itself if only its advertised address has changed.
-    if answer.isStarting { return }
+    else { return nil }
 
-    throw ServerError(
-      .conflict,
-      "this server has a copy of the data directory of the server at \(recorded), which is running. To add a server, "
-        + "delete <data_dir>/server here (the rest may hold volumes) and join it as a new one")
+    // This server answers there itself if only its advertised address has changed.
+    return answer.isStarting ? nil : recorded
   }
 
   /// A server of the pool with this one's identity is this one under its old name, or has a copy of its data directory.
