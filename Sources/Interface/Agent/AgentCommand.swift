@@ -76,7 +76,7 @@ public enum AgentCommand {
 
       let settings = Settings(configuration, isDevelopment: false, version: SeraiVersion.text)
       for warning in settings.exposureWarnings { errors.write(line: warning) }
-      if let note = settings.accessNote { errors.write(line: note) }
+      for note in settings.safeDefaultNotes { errors.write(line: note) }
       output.write(line: "Configuration is valid!")
       return 0
     } catch {

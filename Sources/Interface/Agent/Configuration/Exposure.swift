@@ -44,17 +44,6 @@ extension Settings {
   /// The same as lines of a log.
   var exposureWarnings: [String] { exposures.map { "SECURITY: \($0.message); \($0.fix)" } }
 
-  /// What the callers of a server without an `acl` block need. Nil for other agents.
-  var accessNote: String? {
-    guard configuration.server.enabled, configuration.acl.enabled == nil else { return nil }
-    return """
-      Note: without an acl block, only root and the group serai on a server use the API without a token. Others need one:
-        users, also behind a reverse proxy: `serai acl token create` on a server, then NOMAD_TOKEN or the UI's sign-in
-        Traefik as a job: identity { env = true } and --providers.nomad.endpoint.token=${NOMAD_TOKEN}
-        Prometheus: authorization: { credentials_file: <a file with a token that has read-job> }
-      """
-  }
-
   static func isLoopback(_ host: String) -> Bool {
     let parts: [Substring] = host.split(separator: ".")
     return ["localhost", "::1", "[::1]"].contains(host) || parts.first == "127" && parts.allSatisfy { UInt8($0) != nil }

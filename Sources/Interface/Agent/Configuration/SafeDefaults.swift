@@ -1,0 +1,46 @@
+internal import ClientConfig
+internal import Server
+
+/// The defaults that are stricter than Nomad's and than those of release 0.5, as `config validate` names them.
+extension Settings {
+  /// One note for each such default that affects this configuration, with what to do about it.
+  var safeDefaultNotes: [String] { [accessNote, joiningNote, mappedPortsNote, reopeningNote].compactMap { $0 } }
+
+  private var accessNote: String? {
+    guard configuration.server.enabled, configuration.acl.enabled == nil else { return nil }
+    return """
+      Note: without an acl block, only root and the group serai on a server use the API without a token. Others need one:
+        users, also behind a reverse proxy: `serai acl token create` on a server, then NOMAD_TOKEN or the UI's sign-in
+        Traefik as a job: identity { env = true } and --providers.nomad.endpoint.token=${NOMAD_TOKEN}
+        Prometheus: authorization: { credentials_file: <a file with a token that has read-job> }
+      """
+  }
+
+  private var joiningNote: String? {
+    if configuration.tls.enableRPC || joinsOpenly { return nil }
+    // Agents on the server's own machine need no token.
+    if configuration.server.enabled, Self.isLoopback(rpcHost) { return nil }
+    return """
+      Note: without tls { rpc = true }, a new machine joins only with a token. Those that have joined stay.
+        a new cluster: `serai setup found` on its first server
+        a further machine: `serai setup token` on a server, and the line that it prints
+        to let anybody join: client_introduction { enforcement = "none" } on all servers
+      """
+  }
+
+  private var mappedPortsNote: String? {
+    let client = configuration.client
+    guard client.enabled, !client.networkInterface.isEmpty, client.networks.mapsEveryAddress == nil else { return nil }
+    return """
+      Note: with network_interface, a mapped port answers only on its assigned address and on loopback, also one that is in use.
+        a public port: give it a host_network, or set bind_wildcard_default_host_network = true
+        callers that come through the default route's interface: bridge_network_allow_routing = true
+      """
+  }
+
+  private var reopeningNote: String? {
+    guard configuration.client.enabled, configuration.client.drain != nil else { return nil }
+    return
+      "Note: after drain_on_shutdown the node reopens when its agent returns, unless you run `serai node eligibility -disable`"
+  }
+}
