@@ -209,7 +209,7 @@ import Testing
       let stranger = machines[3]
       func configure(_ more: String) throws {
         try first.configure(server(expect: 1, joining: first, more))
-        try far.configure("region = \"west\"\n" + server(expect: 1, joining: first, more))
+        try far.configure("region = \"west\"\nleave_on_terminate = true\n" + server(expect: 1, joining: first, more))
       }
       let released = releasedPrograms.map { $0 + "/serai" }
       try configure(released == nil ? #"client_introduction { enforcement = "none" }"# : "")
@@ -221,7 +221,11 @@ import Testing
       try configure("")
       try await first.start()
       try await first.waitForLog("\(far.name).west")
-      try await first.waitForLog("SECURITY")
+
+      // The last server leaves for its upgrade, and must be let in again.
+      try await far.stop()
+      try await first.waitForLog("until every server has the cluster's CA")
+      #expect(!first.log.contains("RPC uses TLS"))
       try await far.start()
       for machine in [first, far] { try await machine.waitForLog("RPC uses TLS") }
       try await until("the regions reach each other") {

@@ -69,7 +69,7 @@ extension Settings {
           "the cluster is still closing: anyone who can connect to the RPC port can act as a server",
           fix:
             "upgrade and start the servers that the agent's log names, "
-            + "or run `serai server force-leave <name>` for those that are gone"
+            + "or run `serai server force-leave -prune <name>` for those that are gone"
         ))
     }
 

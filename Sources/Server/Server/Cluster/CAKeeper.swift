@@ -65,14 +65,15 @@ struct CAKeeper: Subsystem {
     }
     logger.warn(
       "SECURITY: anyone who can connect to the RPC port can act as a server until every server has the cluster's CA: upgrade "
-        + "and start those that lack it, or run `serai server force-leave <name>` for those that are gone",
+        + "and start those that lack it, or run `serai server force-leave -prune <name>` for those that are gone",
       ["waiting_for": serversWithoutCA.joined(separator: ","), "error": failure])
   }
 
   /// The names of the servers, of any region, that would be cut off if this server closed.
   private var serversWithoutCA: [String] {
     let pool = links.pool
-    let lacking = pool.filter { $0.status != .left && $0.caID != gate.ca?.id }
+    // One that has left counts too: with `leave_on_terminate`, the last server leaves for its upgrade.
+    let lacking = pool.filter { $0.caID != gate.ca?.id }
     let unknown = raftStatus.peers.filter { peer in peer.id != id && !pool.contains { $0.id == peer.id } }
     return lacking.map(\.name) + unknown.map(\.id.description)
   }

@@ -42,8 +42,8 @@ public struct ServerNameWatch: Sendable {
     let knowsPeers = peers.allSatisfy { peer in peer.id == server.id || pool.contains { $0.id == peer.id } }
     guard !peers.isEmpty, knowsPeers, !hadPeers || !pool.isEmpty else { return false }
 
-    // A server that has left gossip for a restart is still in Raft.
-    for member in pool where member.status != .left || peers.contains(where: { $0.id == member.id }) {
+    // A server that has left counts too, because it may only be restarting.
+    for member in pool {
       let connection = try? await server.links.connect(
         to: member.rpcAddress, region: member.region, timeout: Self.connectTimeout)
       let names = connection?.certificateNames ?? []
