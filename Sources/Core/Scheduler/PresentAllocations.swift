@@ -36,8 +36,11 @@ struct PresentAllocations: Sendable {
     count(-1, on: allocation.nodeID, group: renamed[allocation.groupName] ?? allocation.groupName)
   }
 
-  func occupants(group: String) -> GroupRanking.Occupants {
-    GroupRanking.Occupants(ofGroup: byGroup[group] ?? [:], ofOthers: byGroup.filter { $0.key != group }.map(\.value))
+  /// - Parameter absent: by node, the group's instances that count although they have no allocation there.
+  func occupants(group: String, and absent: [Identifier: Int] = [:]) -> GroupRanking.Occupants {
+    var ofGroup = byGroup[group] ?? [:]
+    for (node, number) in absent { ofGroup[node, default: 0] += number }
+    return GroupRanking.Occupants(ofGroup: ofGroup, ofOthers: byGroup.filter { $0.key != group }.map(\.value))
   }
 
   mutating func count(_ amount: Int, on node: Identifier, group: String) {

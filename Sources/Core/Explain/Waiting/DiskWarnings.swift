@@ -53,6 +53,21 @@ extension StoredJob {
   }
 }
 
+extension InstanceDisk {
+  /// Why `job recover-disk -empty` cannot give it up yet, and what to do; nil if it can.
+  package func obstacleToGivingUp(_ state: StateReader) -> String? {
+    let holder: StoredAllocation? = state.allocation(allocID)?.value
+    if holder?.isTerminal != false, movingTo.isNone { return nil }
+
+    // Stopping the job would take its other instances down too.
+    if holder?.clientStatus == .unknown {
+      return "the disk of \(instanceName) may still be in use on the disconnected node \"\(nodeName)\": "
+        + "if that node is gone for good, run `serai operator api -X PUT /v1/node/\(nodeID)/purge`, and try again"
+    }
+    return "the disk of \(instanceName) is in use or being handed over: stop the job, and try again"
+  }
+}
+
 extension StoredAllocation {
   /// The data that its replacement on another node would start without.
   package func warningsAboutLeaving(_ state: StateReader) -> [String] {

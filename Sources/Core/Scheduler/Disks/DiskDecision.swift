@@ -195,7 +195,7 @@ struct DiskDecision {
     guard let disk else { return nil }
     if disk.isMissing { return loss(.missing) }
     if disk.nodeID == heir.nodeID { return nil }
-    if heir.group?.ephemeralDisk?.migrate != true { return loss(.otherNode) }
+    guard let group = heir.group, disk.mayMigrate(to: group, state) else { return loss(.otherNode) }
     return state.mayAnswer(disk.nodeID) ? nil : loss(.unreachable)
   }
 

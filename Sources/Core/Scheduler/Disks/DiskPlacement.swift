@@ -16,7 +16,7 @@ extension SchedulingRun {
 
   /// The disk that ties a placement to its node; nil if the placement may go elsewhere.
   func pinningDisk(for request: PlacementRequest, of group: TaskGroup) -> InstanceDisk? {
-    guard group.ephemeralDisk?.migrate != true, let disk = disk(for: request, of: group) else { return nil }
+    guard let disk = disk(for: request, of: group), !disk.mayMigrate(to: group, state) else { return nil }
     if job?.value.requiresDisks(ofGroup: group.name) == true { return disk }
     guard columns.slot(of: disk.nodeID).map(columns.isCandidate) == true else { return nil }
 

@@ -64,6 +64,17 @@ extension DiskChange {
   }
 }
 
+extension InstanceDisk {
+  /// Whether it may be copied to an allocation of this group on another node.
+  func mayMigrate(to next: TaskGroup, _ state: StateReader) -> Bool {
+    if next.ephemeralDisk?.migrate == true { return true }
+
+    // A version with `migrate` may have taken the disk to a node that the version before cannot use. A revert would then wait for ever.
+    guard next.keepsData, let job = state.job(DiskKey(self).job)?.spec.value else { return false }
+    return job.requiresDisks(of: next) && state.allocation(allocID)?.value.group?.ephemeralDisk?.migrate == true
+  }
+}
+
 extension StoredAllocation {
   /// Whether its directory has, or is to get, data that an instance wants.
   package var retainsDisk: Bool { diskOrder?.retains == true }
@@ -74,7 +85,7 @@ extension StoredAllocation {
       return false
     }
     guard let job = state.job(jobKey), !job.spec.value.runsOnEveryNode else { return false }
-    guard let group = job.spec.value.group(named: groupName), group.ephemeralDisk?.migrate == true else { return false }
+    guard let group = job.spec.value.group(named: groupName), disk.mayMigrate(to: group, state) else { return false }
 
     // Only a new allocation fetches a disk, so an idle one stays until its instance runs again.
     let isScaledAway: Bool = isTerminal && disk.index >= group.count ?? 1 && disk.movingTo.isNone

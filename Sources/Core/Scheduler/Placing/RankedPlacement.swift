@@ -151,12 +151,15 @@ extension SchedulingRun {
     if let target = onlyNode(for: requests[0], of: group) { candidates.removeAll { columns.ids[Int($0)] != target } }
     if let allowed = requests[0].allowedNodes { candidates.removeAll { !allowed.contains(columns.ids[Int($0)]) } }
     let unclaimed = excludeByClaims(&candidates, for: requests[0], of: group)
-    let excluded = unclaimed.nodes + excludeByCSIVolumes(&candidates, for: requests[0], of: group)
+    let withoutVolume = unclaimed.nodes + excludeByCSIVolumes(&candidates, for: requests[0], of: group)
+    let owners = absentOwners(before: first, of: group, named: name)
+    let ownersSlots = owners.keys.compactMap { columns.slot(of: $0) }.sorted()
+    let excluded = withoutVolume + excludeByPorts(&candidates, of: owners, requirement.network)
     let total = requests.count + backlog.count
     let seed = random.next()
     let usesSpread = usesSpreadAlgorithm(spec.value)
     var ranking = GroupRanking(
-      requirement, candidates: candidates, occupants: present.occupants(group: name), use: use,
+      requirement, candidates: candidates, occupants: present.occupants(group: name, and: owners), use: use,
       usesSpreadAlgorithm: usesSpread, seed: seed, placements: total)
 
     // A larger quota would not help a group that no node can take.
@@ -185,7 +188,7 @@ extension SchedulingRun {
         continue
       }
       if asksQuota, waitsForQuota(request, in: name, of: group) { continue }
-      let avoided = request.avoidedNodes.compactMap { columns.slot(of: $0) }
+      let avoided = request.avoidedNodes.compactMap { columns.slot(of: $0) } + ownersSlots
       let sticky =
         requirement.prefersPreviousNode ? nodeWithData(for: request, of: group).flatMap(columns.slot(of:)) : nil
       let explains = total <= Self.explainedPlacements || metric == nil
@@ -229,7 +232,7 @@ extension SchedulingRun {
 
           // Counted anew: earlier placements of this plan may be what exhausts a node now.
           var fresh = GroupRanking(
-            requirement, candidates: candidates, occupants: others.occupants(group: name), use: use,
+            requirement, candidates: candidates, occupants: others.occupants(group: name, and: owners), use: use,
             usesSpreadAlgorithm: usesSpread, seed: seed, placements: 1)
           _ = fresh.choose(
             index: request.nameIndex, avoiding: [], replacing: nil, preferring: nil, explaining: 0, use: use,
@@ -241,7 +244,7 @@ extension SchedulingRun {
           var shortage: Shortage = .init(job: spec.value, group: group, metric: metric)
           shortage.claim = unclaimed.claim
           let ofDisk: WaitReason? = disk.map { .disk($0, shortage) }
-          note(shortage, in: name, as: ofDisk ?? shortage.reason(lacksVolume: !excluded.isEmpty, state, columns))
+          note(shortage, in: name, as: ofDisk ?? shortage.reason(lacksVolume: !withoutVolume.isEmpty, state, columns))
           classEligibility.merge(fresh.feasibility.eligibility(columns)) { $0 || $1 }
           escapesClasses = escapesClasses || fresh.feasibility.escapesClasses
         }

@@ -1,4 +1,5 @@
 public import Codec
+internal import Explain
 public import Model
 internal import Scheduler
 public import State
@@ -74,10 +75,7 @@ extension ConnectedClients {
       guard let disk = state.disks(ofJob: job).first(where: { $0.allocID == id }) else {
         throw ServerError(.notFound, "allocation \(id) has no disk of job \"\(job.id)\"")
       }
-      guard state.allocation(id)?.value.isTerminal != false, disk.movingTo.isNone else {
-        throw ServerError(
-          .conflict, "the disk of \(disk.instanceName) is in use or being handed over: stop the job, and try again")
-      }
+      if let obstacle = disk.obstacleToGivingUp(state) { throw ServerError(.conflict, obstacle) }
       return .diskChange(DiskChange(givingUp: disk))
     }.index
   }

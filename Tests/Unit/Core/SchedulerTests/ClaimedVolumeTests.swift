@@ -208,6 +208,30 @@ import Testing
     #expect(cluster.reader.hostVolumeClaims(of: key).map(\.nodeID) == [kept.nodeID])
   }
 
+  @Test(arguments: [false, true]) func anInstanceThatIsDownKeepsTheNodeOfItsVolume(hasSpareNode: Bool) throws {
+    var cluster = try cluster()
+    var service = job(count: 2)
+    service.constraints = [makeConstraint("", "distinct_hosts", "true")]
+    try cluster.run(service)
+    try cluster.settle("a", healthy: true)
+    try cluster.evaluate("a")
+    let first = cluster.running("a")
+    try #require(first.count == 2)
+
+    // The first instance waits out its reschedule delay. The second loses its node, and is told to start without its data.
+    try cluster.report(first[0].id, .failed)
+    let nodes = cluster.reader.nodes.map(\.key)
+    let unused = nodes.filter { !first.map(\.nodeID).contains($0) }
+    let spare = Array(unused.prefix(hasSpareNode ? 1 : 0))
+    for node in nodes where node != first[0].nodeID && !spare.contains(node) { try cluster.setStatus(node, .down) }
+
+    var change = HostVolumeChange()
+    change.removedClaim = try #require(cluster.reader.hostVolumeClaims(of: key).first { $0.allocIndex == 1 }).id
+    try cluster.apply(.hostVolumeChange(change))
+    try cluster.evaluate("a", .nodeUpdate)
+    #expect(cluster.running("a").filter { $0.nameIndex == 1 }.map(\.nodeID) == spare)
+  }
+
   @Test func aSystemJobClaimsNothing() throws {
     var cluster = try cluster()
     try cluster.run(job(type: .system))

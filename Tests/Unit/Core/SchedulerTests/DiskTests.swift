@@ -248,6 +248,32 @@ import Testing
     #expect(web.live.map(\.id) == [kept.id] && web.disk?.allocID == kept.id)
   }
 
+  @Test func aRevertFetchesTheDiskThatAMigratingVersionHasTakenAway() throws {
+    var (web, old) = try adopted(job("a", migrate: true, required: true))
+
+    var back = job("b", required: true)
+    back.constraints = [makeConstraint("${node.unique.id}", "!=", old.nodeID.description)]
+    try web.run(back)
+    try web.prepare()
+    try web.cluster.report(old.id, .complete)
+    try web.decideDisks()
+    #expect(web.live.map(\.diskOrder) == [DiskOrder(.copy, source: old.id, generation: 2)])
+  }
+
+  @Test func theDiskOfADisconnectedAllocationIsGivenUpAfterItsNodeIsPurged() throws {
+    var patient = job("a", required: true)
+    patient.editGroup { group in
+      group.disconnect = DisconnectStrategy()
+      group.disconnect?.lostAfter = .hours(1)
+    }
+    var (web, old) = try adopted(patient)
+    #expect(web.disk?.obstacleToGivingUp(web.cluster.reader)?.contains("stop the job") == true)
+
+    try web.cluster.setStatus(old.nodeID, .disconnected)
+    try web.evaluate()
+    #expect(web.disk?.obstacleToGivingUp(web.cluster.reader)?.contains("/v1/node/\(old.nodeID)/purge") == true)
+  }
+
   @Test func aCanaryHasADiskOfItsOwn() throws {
     var (web, old) = try adopted(job("a"))
     var next = job("b")
