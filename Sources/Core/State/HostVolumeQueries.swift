@@ -2,15 +2,27 @@ public import Codec
 public import Model
 
 extension StateReader {
-  /// The claims of a job's instances on host volumes, by group and index.
-  public func hostVolumeClaims(of job: JobKey) -> [HostVolumeClaim] {
+  /// The job under whose name this one claims volumes. A periodic launch continues the work of the launch before it, so they share
+  /// their parent's claims. Dispatched jobs run side by side, and each has its own.
+  func claimant(for key: JobKey) -> JobKey {
+    guard let launch = job(key)?.spec.value, launch.hasSafeDefaults, let parentKey = launch.parentKey,
+      let parent = job(parentKey)?.spec.value, parent.isPeriodic, !parent.isParameterized
+    else { return key }
+    return parentKey
+  }
+
+  /// The claims of a job's instances on host volumes, by group and index. For a periodic launch these are its parent's.
+  public func hostVolumeClaims(of key: JobKey) -> [HostVolumeClaim] {
+    if hostVolumeClaims.isEmpty { return [] }
+
+    let job = claimant(for: key)
     let first = DiskKey(job, group: "", index: .min, scope: .none)
     let instances = hostVolumeClaimsByInstance.from(first).prefix { $0.key.job == job }
     return instances.flatMap { $0.value.compactMap { hostVolumeClaims[$0.key]?.value } }
   }
 
   func hostVolumeClaim(of job: JobKey, group: String, index: Int, on name: String) -> HostVolumeClaim? {
-    let ids = hostVolumeClaimsByInstance[DiskKey(job, group: group, index: index, scope: .none)]
+    let ids = hostVolumeClaimsByInstance[DiskKey(claimant(for: job), group: group, index: index, scope: .none)]
     return ids?.compactMap { hostVolumeClaims[$0.key]?.value }.first { $0.volumeName == name }
   }
 

@@ -70,7 +70,7 @@ extension State {
         let seed: [UInt8] = Array("\(allocation.id) \(position)".utf8)
         claim.id = Identifier(random: XXHash64.hash(seed), XXHash64.hash(seed, seed: 1))
         claim.namespace = key.namespace
-        claim.jobID = key.id
+        claim.jobID = reader.claimant(for: key).id
         claim.taskGroupName = group.name
         claim.allocIndex = index
         claim.volumeName = name
@@ -142,7 +142,10 @@ extension State {
   }
 
   mutating func removeHostVolumeClaims(of job: JobKey, _ changes: inout Changes) {
-    for claim in reader.hostVolumeClaims(of: job) { remove(claim.id, from: HostVolumeClaimTable.self, &changes) }
+    // A periodic launch leaves its parent's claims to the next launch.
+    for claim in reader.hostVolumeClaims(of: job) where claim.jobID == job.id {
+      remove(claim.id, from: HostVolumeClaimTable.self, &changes)
+    }
   }
 
   /// The volumes of a node that is removed stay, in case it comes back, unless it has said otherwise.

@@ -257,7 +257,8 @@ public struct HostVolumeEndpoints: Subsystem {
   private static func evaluations(releasing claims: [HostVolumeClaim], _ state: StateReader) -> [Evaluation] {
     var random: SystemRandomNumberGenerator = SystemRandomNumberGenerator()
     return Set(claims.map { JobKey($0.namespace, $0.jobID) }).sorted().compactMap { key in
-      guard let job = state.job(key), !job.isStopped else { return nil }
+      // A periodic job runs nothing itself. The queue wakes its launches when a claim changes.
+      guard let job = state.job(key), !job.isStopped, !job.spec.value.launchesChildren else { return nil }
       return Evaluation(of: job.spec.value, because: .nodeUpdate, random: &random)
     }
   }

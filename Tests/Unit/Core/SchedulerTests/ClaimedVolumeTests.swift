@@ -232,6 +232,36 @@ import Testing
     #expect(cluster.running("a").filter { $0.nameIndex == 1 }.map(\.nodeID) == spare)
   }
 
+  @Test func aPeriodicLaunchWaitsForTheVolumeOfTheLaunchBefore() throws {
+    var cluster = try cluster()
+    var parent = JobRegistration()
+    parent.job = job(.batch)
+    parent.job.periodic = PeriodicConfig()
+    try cluster.apply(.jobRegistration(parent))
+
+    func launch(_ id: String) throws -> [Identifier] {
+      cluster.now = cluster.now + .hours(24)
+      var launch = ChildJobLaunch()
+      launch.namespace = "default"
+      launch.parentID = "a"
+      launch.childID = id
+      launch.launchTime = cluster.now
+      try cluster.apply(.childJobLaunch(launch))
+      try cluster.evaluate(id)
+      return cluster.running(id).map(\.nodeID)
+    }
+
+    let node = try #require(try launch("a/1").first)
+    try cluster.stop("a/1", purge: true)
+    try cluster.settle("a/1")
+    try cluster.setStatus(node, .down)
+    #expect(try launch("a/2").isEmpty)
+
+    try cluster.setStatus(node, .ready)
+    try cluster.evaluate("a/2")
+    #expect(cluster.running("a/2").map(\.nodeID) == [node])
+  }
+
   @Test func aSystemJobClaimsNothing() throws {
     var cluster = try cluster()
     try cluster.run(job(type: .system))
