@@ -50,6 +50,26 @@ extension Job {
     return problems
   }
 
+  /// A lower count may have kept an index above it, in place of one that was down. With data, that instance would be lost at the
+  /// next stop or scaling, which go by the lowest indexes.
+  package func highIndexProblems(in state: StateReader) -> [String] {
+    guard type == .service, let stored = state.job(JobKey(namespace ?? "default", id)) else { return [] }
+    let current = stored.spec.value
+
+    return taskGroups.filter(hasDataForEachIndex).compactMap { group in
+      guard let old = current.group(named: group.name), !current.hasDataForEachIndex(in: old) else { return nil }
+
+      let count = max(group.count ?? 1, 0)
+      let instances = stored.records?.groups[group.name]?.instances.map(\.value.value) ?? []
+      let kept = instances.filter { !$0.isRetired && !$0.place.isCanary }.prefix(count)
+      guard let highest = kept.last?.place.index, highest >= count else { return nil }
+
+      return
+        "group \"\(group.name)\": a lower count has kept \(group.name)[\(highest)], but disks and volumes "
+        + "belong to the indexes below the count. Run this version with count = \(highest + 1), and then lower the count"
+    }
+  }
+
   /// The data that the current version keeps, and that this one would give up at once if it were stored in edition 0.
   package func firstEditionProblems(in state: StateReader) -> [String] {
     let key = JobKey(namespace ?? "default", id)

@@ -14,7 +14,7 @@ extension JobAdmission {
 
     let problems =
       job.ephemeralMountProblems + job.canaryWriterProblems(in: state) + job.canaryVolumeProblems(in: state)
-      + renamings + StandaloneChecks.newVersionProblems(of: job)
+      + renamings + job.highIndexProblems(in: state) + StandaloneChecks.newVersionProblems(of: job)
     if isKept, repeatsStoredVersion(job, in: state, among: { !$0.hasSafeDefaults }) {
       return renamings + job.firstEditionProblems(in: state)
     }

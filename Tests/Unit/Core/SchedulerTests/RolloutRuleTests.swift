@@ -244,6 +244,18 @@ import Testing
     #expect(web.live.map(\.nameIndex) == [1, 2] && web.live.allSatisfy { $0.group?.keepsData == true })
   }
 
+  @Test func dataIsRefusedWhileAnIndexIsAboveTheCount() throws {
+    var web = try ServingCluster(Self.job("a", count: 3, hasData: false))
+    try web.cluster.report(web.live[0].id, .failed)
+    try web.run(Self.job("a", count: 2, hasData: false))
+    try web.settle()
+
+    let state = web.cluster.reader
+    #expect(Self.job("a", count: 2, hasData: true).highIndexProblems(in: state).count == 1)
+    #expect(Self.job("a", count: 3, hasData: true).highIndexProblems(in: state).isEmpty)
+    #expect(Self.job("b", count: 2, hasData: false).highIndexProblems(in: state).isEmpty)
+  }
+
   @Test(arguments: [1, 60]) func aSlowStartCountsOnceItHasServedLongEnough(seconds: Int64) throws {
     var web = try ServingCluster(ServingCluster.job("a", count: 1))
     try web.run(ServingCluster.job("b", count: 1))
