@@ -43,10 +43,12 @@ extension StoredAllocation {
     return main.state == .running && !sinceStart.contains { $0.type == .killing || $0.type == .restartSignaled }
   }
 
-  /// Whether it has crashed or failed a check, or replaces an allocation that has.
+  /// Whether it has crashed, failed a check or lost a device, or replaces an allocation that has.
   var showsFailure: Bool {
     if clientStatus == .failed || rescheduleTracker != nil || deploymentStatus?.healthy == false { return true }
     if !valuesTriedWhileDown.isEmpty || templates.phase == .broken || !condition.unsettledTasks.isEmpty { return true }
+
+    if taskStates.values.flatMap(\.events).contains(where: { $0.details["device_error"] != nil }) { return true }
 
     let hasFallenSick =
       condition.checks.first?.status == .critical && (deploymentStatus?.healthy == true || deploymentID.isNone)

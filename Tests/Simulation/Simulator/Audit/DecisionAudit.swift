@@ -107,6 +107,10 @@ struct DecisionAudit {
     }
 
     judgeStops(stopped, before, after, &findings)
+
+    // An instance that is removed from its node is not expected back. A later version begins a new one there.
+    let removed = Set(plan.changes.filter { $0.stopReason == .nodeNoLongerEligible }.map(\.id))
+    takenDown.subtract(stopped.filter { removed.contains($0.id) }.map(AuditedInstance.init))
   }
 
   /// Nil for a stop that has to keep to the budget. The reason that the scheduler gives counts only if the state bears it out.

@@ -34,9 +34,10 @@ extension SmallCluster {
   private static let mostStepsAtOnce: Int = 100
 
   /// The events that can change something now.
-  /// - Parameter areLast: whether the history ends with them. A version then never starts, so its flaw makes no difference.
+  /// - Parameter areLast: whether the history ends with them. A version then never starts, so its flaw makes no difference, and
+  ///   a step shows nothing that a wait, which begins with it, does not.
   func possibleEvents(areLast: Bool) -> [SmallEvent] {
-    var events: [SmallEvent] = [.step, .wait, .waitUnderNewLeader]
+    var events: [SmallEvent] = (areLast ? [] : [.step]) + [.wait, .waitUnderNewLeader]
     if submissions < SmallSetup.mostVersions {
       events += (areLast ? [.sound] : SmallSetup.flaws).map(SmallEvent.submit)
     }
