@@ -14,12 +14,12 @@ extension Ledger {
   ) -> Bool {
     // An instance that has not proven itself, as after an update in place, only needs the others to serve steadily.
     let lack: Mark = !self[place][.available] ? .unsteady : isMove ? .downToMoves : .down
-    var unavailable = others(lack, than: place)
-    if countsTickets { unavailable += others(.ticketWhileUp, than: place) }
+    let aboutToStop = countsTickets ? others(.ticketWhileUp, than: place) : 0
+    var unavailable = others(lack, than: place) + aboutToStop
 
     // The last instance that is up waits even for those that fit nowhere.
-    let isLast = others(self[place][.available] ? .available : .steady, than: place) == 0
-    if isLast || mayFindNoNode { unavailable += others(.unplaced, than: place) }
+    let isLast = others(self[place][.available] ? .available : .steady, than: place) <= aboutToStop
+    unavailable += others(isLast || mayFindNoNode ? .unplaced : .stranded, than: place)
     return unavailable < limit
   }
 

@@ -17,9 +17,10 @@ extension GroupRun {
     let regular = missing.filter { !$0.place.isCanary }.sorted { rank($0) < rank($1) }
     var canaries = goal.gate == .canaries && goal.isOnEveryNode ? goal.wantedCanaries - ledger[.begun] : 0
     for member in regular + vacant + missing.filter(\.place.isCanary) {
-      // Where too few of its nodes stay, a system job proves itself on those that it moves to.
-      let hadCanary = member.holder?.version == goal.target
-      let isCanary = !goal.hasTarget(member) && canaries > (hadCanary ? 0 : ledger[.outdated])
+      // Where too few of its nodes stay, a system job proves itself on those that it moves to. An instance that uses the budget
+      // goes before those that run, because it may fit no earlier version, and would then keep them from their canary.
+      let goesFirst = member.holder?.version == goal.target || ledger[member.place][.down]
+      let isCanary = !goal.hasTarget(member) && canaries > (goesFirst ? 0 : ledger[.outdated])
       if isCanary || goal.admits(member) && !goal.hasTarget(member) { canaries -= 1 }
 
       if let request = request(forHolderOf: member, isCanary: isCanary) { order.requests.append(request) }

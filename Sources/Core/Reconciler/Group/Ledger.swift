@@ -41,6 +41,8 @@ package enum Mark: UInt8, CaseIterable, Sendable {
   case live
   /// It runs on although an operator has closed its node.
   case lingering
+  /// It is `unplaced`, and has data to return to. It is likely to be a member of a quorum, so it still uses the budget.
+  case stranded
   case serving, available
   /// It serves, and not only because its restart has yet to begin or a check has no result.
   case steady
@@ -233,8 +235,7 @@ package struct Ledger: Sendable {
   package var isQuiet: Bool {
     let work: [Mark] = [
       .due, .missing, .queued, .vacant, .prepared, .asksUpdate, .asksMove, .asksValue, .asksRemoval, .asksVolumeStandby,
-      .wakes,
-      .waiting,
+      .wakes, .waiting,
     ]
     return work.allSatisfy { self[$0] == 0 }
   }

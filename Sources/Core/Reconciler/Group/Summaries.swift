@@ -143,7 +143,10 @@ extension Goal {
 
     // An instance that fits nowhere would hold up every stop for ever. But a node that a rollout has emptied must count.
     let isExcused = isOnEveryNode ? member.record.standing != .owed : summary[.missing] || summary[.queued]
-    if holder == nil, member.record.isUnplaced, isExcused { return summary[.unplaced] = true }
+    if holder == nil, member.record.isUnplaced, isExcused {
+      summary[.stranded] = !isOnEveryNode && !member.copies.isEmpty && job.hasDataForEachIndex(in: group)
+      return summary[.unplaced] = true
+    }
 
     summary[.down] = !summary[.available]
     summary[.downToMoves] = holder?.isAvailableToMoves != true

@@ -71,10 +71,8 @@ extension Goal {
     return nil
   }
 
-  /// Whether it is work that was given up with its node, and may have run to its end there.
-  func mayStillSucceed(_ copy: Copy) -> Bool {
-    !isLongRunning && copy.isLost && copy.version == target && copy.contactSince != nil
-  }
+  /// Whether it is work that was given up with its node, and may have run to its end there. Even a purged node can return.
+  func mayStillSucceed(_ copy: Copy) -> Bool { !isLongRunning && copy.isLost && copy.version == target }
 
   private func rescheduling(of member: Member, _ holder: Copy, _ last: Shared<StoredAllocation>) -> Fate {
     let isForced = holder.request.forceReschedule == true

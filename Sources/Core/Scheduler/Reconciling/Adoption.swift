@@ -217,7 +217,7 @@ private struct GroupAdoption {
     }
 
     // A version that has not worked may be why the instance is down. Only a node that was down before is known not to be its victim.
-    let proven = rollout.proven.flatMap(world.version)?.value
+    let proven = (rollout.proven ?? instance.goodVersion).flatMap(world.version)?.value
     let isSuspect = proven.map {
       holder.version > $0.version ?? 0 && UpdateEffect.needsReplacement(group: name, old: $0, new: holder.job.value)
     }

@@ -49,7 +49,7 @@ extension SchedulingRun {
       guard old.awaitsRollout(of: job), old.isKeptApart, job.group(named: old.groupName)?.count != 0,
         !state.isCutOff(old.nodeID)
       else { return false }
-      return old.desiredTransition.migrate != true || awaitsRestart(old)
+      return !old.isForcedToMove
     }
     let holderIDs = Set(holders.map(\.id))
 
@@ -79,12 +79,9 @@ extension SchedulingRun {
     if state.isCutOff(allocation.nodeID), let since = state.node(allocation.nodeID)?.value.statusTime {
       return DisconnectPolicy(group).verdict(on: allocation, silentSince: since, now: now) != .lost
     }
-    return allocation.desiredTransition.migrate != true || columns.isCandidate(slot) || awaitsRestart(allocation)
-  }
 
-  /// Whether an allocation that was told to migrate runs on until the budget allows its stop, also if its node has been closed since.
-  private func awaitsRestart(_ allocation: StoredAllocation) -> Bool {
-    allocation.desiredTransition.prepare == true && isWorthKeeping(allocation)
+    // One that is only asked to move runs on until the budget allows its stop, also if its node has been closed since.
+    return !allocation.isForcedToMove || columns.isCandidate(slot)
   }
 
   /// The order in which allocations get their places.

@@ -74,7 +74,10 @@ final class RunPlanner: Planner {
 
   // MARK: What fits
 
-  func prepares(for holder: StoredAllocation) -> Bool { run.isWorthKeeping(holder) && !run.swapped.contains(holder.id) }
+  func prepares(for holder: StoredAllocation) -> Bool {
+    let isRunning = holder.job.value.isLongRunning && holder.clientStatus == .running && !holder.isTerminal
+    return isRunning && run.features.usesStandbys && !run.swapped.contains(holder.id)
+  }
 
   func mayRun(_ standby: StoredAllocation, beside holder: StoredAllocation) -> Bool {
     guard mayRelease(standby, replacing: nil), let job = run.job?.value, let group = standby.group else { return false }
@@ -151,12 +154,5 @@ final class RunPlanner: Planner {
     } else {
       run.change(id) { $0.awaitsPredecessor = isHeld }
     }
-  }
-}
-
-extension SchedulingRun {
-  func isWorthKeeping(_ allocation: StoredAllocation) -> Bool {
-    features.usesStandbys && allocation.job.value.isLongRunning && allocation.clientStatus == .running
-      && !allocation.isTerminal
   }
 }
