@@ -43,6 +43,12 @@ extension StoredAllocation {
     return main.state == .running && !sinceStart.contains { $0.type == .killing || $0.type == .restartSignaled }
   }
 
+  /// Whether its node has said nothing new of it for `healthy_deadline`, although it could have.
+  func isOverdue(at time: Timestamp, in state: StateReader) -> Bool {
+    let heard = Timestamp(nanoseconds: (state.node(nodeID)?.value.statusUpdatedAt ?? 0) * 1_000_000_000)
+    return time - max(modifyTime, heard) >= group?.update?.healthyDeadline ?? .minutes(5)
+  }
+
   /// Whether it has crashed, failed a check or lost a device, or replaces an allocation that has.
   var showsFailure: Bool {
     if clientStatus == .failed || rescheduleTracker != nil || deploymentStatus?.healthy == false { return true }

@@ -97,12 +97,6 @@ struct BudgetCount {
     }
   }
 
-  /// Whether its node has said nothing new of it for `healthy_deadline`, although it could have.
-  private func isOverdue(_ allocation: StoredAllocation) -> Bool {
-    let heard = Timestamp(nanoseconds: (state.node(allocation.nodeID)?.value.statusUpdatedAt ?? 0) * 1_000_000_000)
-    return state.time - max(allocation.modifyTime, heard) >= group.update?.healthyDeadline ?? .minutes(5)
-  }
-
   func judgeSystemJob(
     takenDown: Set<AuditedInstance>, fallen: Set<AuditedInstance>, into findings: inout DecisionAudit.Findings
   ) {
@@ -119,7 +113,8 @@ struct BudgetCount {
     let down = Set(wanted.map(AuditedInstance.init)).subtracting(serving).union(stopped)
     guard down.count > maxParallel else { return }
 
-    let troubled = fallen.union(allocations.filter { $0.showsFailure || isOverdue($0) }.map(AuditedInstance.init))
+    let failing = allocations.filter { $0.showsFailure || $0.isOverdue(at: state.time, in: state) }
+    let troubled = fallen.union(failing.map(AuditedInstance.init))
     let wereDown = down.intersection(troubled).subtracting(takenDown).subtracting(stopped)
     guard down.count - wereDown.count > maxParallel else { return findings.excuses.append(.nodeWasDown) }
 

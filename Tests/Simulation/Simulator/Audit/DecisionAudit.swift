@@ -40,7 +40,10 @@ struct DecisionAudit {
       judgeStops(granted.filter { $0.isServing(in: before) && !$0.isExtraCanary }, before, after, &findings)
     case .deploymentStatusUpdates(let payload): judgeSuccesses(payload.updates, after, &findings)
     case .deploymentPromotion(let promotion): judgePromotion(of: promotion.deployment, before, &findings)
+    case .nodeRegistration(let payload):
+      noteOverdue(among: before.allocations(onNode: payload.node.id).map(\.value), before, at: after.time)
     case .allocationClientUpdates(let reports):
+      noteOverdue(among: reports.updates.compactMap { before.allocation($0.id)?.value }, before, at: after.time)
       for allocation in reports.updates.compactMap({ after.allocation($0.id)?.value }) {
         noteReport(of: allocation, after)
       }
@@ -55,6 +58,15 @@ struct DecisionAudit {
     findings.judged.removeAll { before.allocation($0)?.value.condition.checks.first?.status == .pending }
     if findings.excuses.contains(.unplacedInstance) { findings.judged = [] }
     return findings
+  }
+
+  /// A report or a registration ends the silence, which does not undo the failure.
+  private mutating func noteOverdue(among allocations: [StoredAllocation], _ state: StateReader, at time: Timestamp) {
+    for allocation in allocations where allocation.job.value.type == .system && !allocation.isTerminal {
+      let isHeard = state.contact(withNode: allocation.nodeID) == .heard
+      guard isHeard, !allocation.isStandby, !allocation.isServing(in: state) else { continue }
+      if allocation.isOverdue(at: time, in: state) { fallen.insert(AuditedInstance(allocation)) }
+    }
   }
 
   private mutating func noteReport(of allocation: StoredAllocation, _ state: StateReader) {
@@ -109,8 +121,8 @@ struct DecisionAudit {
     judgeStops(stopped, before, after, &findings)
 
     // An instance that is removed from its node is not expected back. A later version begins a new one there.
-    let removed = Set(plan.changes.filter { $0.stopReason == .nodeNoLongerEligible }.map(\.id))
-    takenDown.subtract(stopped.filter { removed.contains($0.id) }.map(AuditedInstance.init))
+    let removed = plan.changes.filter { $0.stopReason == .nodeNoLongerEligible }
+    takenDown.subtract(removed.compactMap { before.allocation($0.id)?.value }.map(AuditedInstance.init))
   }
 
   /// Nil for a stop that has to keep to the budget. The reason that the scheduler gives counts only if the state bears it out.
