@@ -90,9 +90,9 @@ extension Goal {
   }
 
   private func reasonToRetire(_ member: Member) -> StopReason? {
-    // A finished run keeps its node from getting another, also if that node is purged and registers again.
+    // A run that has finished, or may have, keeps its node from getting another, also if that node is purged and registers again.
     guard isOnEveryNode, member.holder.map(isDone) != true else { return nil }
-    if member.fit == .gone { return .nodeGone }
+    if member.fit == .gone { return member.holder.map(mayStillSucceed) == true ? nil : .nodeGone }
     guard member.fit == .excluded else { return nil }
 
     // An earlier version leaves a node that the target excludes as a step of the rollout, unless a rollout has broken it there.
