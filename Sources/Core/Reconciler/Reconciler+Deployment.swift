@@ -197,8 +197,8 @@ extension GroupRun {
     let canaries = goal.isOnEveryNode ? ledger[.healthy] : ledger.places(.canary).count { ledger[$0][.healthy] }
     if goal.gate == .canaries { return canaries >= goal.wantedCanaries }
 
-    // Only an instance that waits for the node with its data keeps the others from their turn.
-    if ledger[.stranded] >= goal.parallelUpdates, ledger[.down] == 0 { return true }
+    // The version is not to blame while all are up but those that wait for the node with their data.
+    if ledger[.stranded] > 0, ledger[.down] == 0 { return true }
 
     // An update that has replaced all that ran is not to blame for instances that fit nowhere.
     return ledger[.healthy] > 0 && ledger[.unfinished] == ledger[.unplaced] && goal.isUnproven

@@ -28,7 +28,7 @@ package enum Mark: UInt8, CaseIterable, Sendable {
   case canary
   /// It uses the budget.
   case down
-  /// The same, but it fits on no node.
+  /// The same, but it fits on no node, or cannot get its disk there.
   case unplaced
   /// Its marks change at a time. An evaluation is stored for that time, or else the leader has to wake the job.
   case expires, wakes

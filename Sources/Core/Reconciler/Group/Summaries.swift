@@ -143,7 +143,8 @@ extension Goal {
 
     // An instance that fits nowhere would hold up every stop for ever. But a node that a rollout has emptied must count.
     let isExcused = isOnEveryNode ? member.record.standing != .owed : summary[.missing] || summary[.queued]
-    if holder == nil, member.record.isUnplaced, isExcused {
+    let fitsNowhere = holder == nil && member.record.isUnplaced && isExcused
+    if fitsNowhere || holder?.awaitsDiskOfLostNode == true {
       summary[.stranded] = !isOnEveryNode && !member.copies.isEmpty && job.hasDataForEachIndex(in: group)
       return summary[.unplaced] = true
     }

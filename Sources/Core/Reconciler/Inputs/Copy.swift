@@ -109,6 +109,11 @@ package struct Copy: Sendable {
   /// It is down through a failure. A copy that is only starting, or unreachable, is not.
   var isDown: Bool { hasFailed || !isStopped && condition == .failing }
 
+  var awaitsDiskOfLostNode: Bool {
+    guard let order = stored?.value.diskOrder else { return false }
+    return order.action == .wait && order.loss?.cause == .unreachable
+  }
+
   /// What its node or an operator has said about its start.
   var verdict: Bool? { version == stored?.value.version ? stored?.value.deploymentStatus?.healthy : nil }
 
