@@ -75,13 +75,14 @@ struct StateCheck {
     return nil
   }
 
-  /// An update replaces no more at once than `max_parallel` says.
+  /// An update replaces no more running allocations at once than `max_parallel` says.
   private func updates(_ placed: [StoredAllocation], _ reader: StateReader) -> String? {
     var counts: [JobKey: Int] = [:]
     for allocation in placed {
       let job = allocation.job.value
       guard job.type == .service, let most = (allocation.group?.update ?? job.update)?.maxParallel, most > 0,
-        reader.allocation(allocation.previousAllocation)?.value.desiredDescription == "replaced by an update of the job"
+        let previous = reader.allocation(allocation.previousAllocation)?.value, previous.clientStatus == .running,
+        previous.desiredDescription == "replaced by an update of the job"
       else { continue }
       counts[allocation.jobKey, default: 0] += 1
       if let count = counts[allocation.jobKey], count > most {
