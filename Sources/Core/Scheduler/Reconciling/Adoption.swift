@@ -221,11 +221,14 @@ private struct GroupAdoption {
     let isSuspect = proven.map {
       holder.version > $0.version ?? 0 && UpdateEffect.needsReplacement(group: name, old: $0, new: holder.job.value)
     }
+    let hasHaltedValue = rollout.values.contains { value in
+      value.status == .halted && started.contains { $0.id == value.haltedBy }
+    }
     let wasDown =
       earlier?.leftOutNodes.contains(place.node) == true || earlier?.downIndexes.contains(place.index) == true
     if wasDown, copy?.mayServe == false {
       instance.standing = .fallen
-    } else if isSuspect == true
+    } else if isSuspect == true || hasHaltedValue
       || job.type == .service && holder.deploymentID == deployment?.id && deployment?.isActive == true
     {
       instance.standing = .owed
