@@ -47,9 +47,8 @@ struct DecisionAudit {
       for allocation in reports.updates.compactMap({ after.allocation($0.id)?.value }) {
         noteReport(of: allocation, after)
       }
-    case .restoreEnd:
-      takenDown = []
-      fallen = []
+    // A snapshot may be from before a stop, but a failure has happened all the same.
+    case .restoreEnd: takenDown = []
     default: break
     }
 
