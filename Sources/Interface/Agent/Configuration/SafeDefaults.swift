@@ -40,7 +40,6 @@ extension Settings {
 
   private var reopeningNote: String? {
     guard configuration.client.enabled, configuration.client.drain != nil else { return nil }
-    return
-      "Note: after drain_on_shutdown the node reopens when its agent returns, unless you run `serai node eligibility -disable -self`"
+    return "Note: after drain_on_shutdown the node reopens when its agent returns, unless you make it ineligible"
   }
 }
