@@ -132,6 +132,7 @@ extension AllocationRunner {
       if waitsForOthers, await !wait(for: awaited, after: previous) { return }
       if returns, await !waitForEnd(of: awaited) { return }
       goOn(stored.local, besides: found)
+      if waitsForOthers, watchedDeployment != allocation.deploymentID { watchHealth(.now) }
     }
   }
 

@@ -35,7 +35,7 @@ extension AllocationRunner {
     // Wanted and yet ended, while it runs here: so a saved state has it that was restored after an older one.
     if newer.desiredStatus != .run || isGivenUp {
       stop()
-    } else if !machine.isStandby, newer.deploymentID != before.deploymentID || newer.deploymentID != watchedDeployment {
+    } else if !waitsToBegin, newer.deploymentID != before.deploymentID || newer.deploymentID != watchedDeployment {
       watchHealth(.now)
     } else {
       report()
@@ -53,6 +53,9 @@ extension AllocationRunner {
   package var isGivenUp: Bool {
     !machine.finished && (allocation.isGivenUp || allocation.isStandby && (!machine.isStandby || machine.isReleased))
   }
+
+  /// A wait for its release, a predecessor or a disk does not count towards `healthy_deadline`. The watch starts afterwards.
+  private var waitsToBegin: Bool { machine.isStandby || metrics.wait != nil }
 
   func watchHealth(_ now: Moment) {
     watchedDeployment = allocation.deploymentID

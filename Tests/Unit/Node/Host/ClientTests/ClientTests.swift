@@ -352,6 +352,26 @@ import Transport
     }
   }
 
+  @Test(arguments: [true, false]) func aWaitDoesNotCountTowardsTheHealthyDeadline(waits: Bool) async throws {
+    try await withClient { fixture, client in
+      var allocation = makeAllocation(type: "service", tasks: [makeTask(script: "exec sleep 600")]) { job, allocation in
+        job.taskGroups[0].update = UpdateStrategy.with { $0.healthyDeadline = .zero }
+        allocation.awaitsPredecessor = waits
+      }
+      let id = allocation.id
+      fixture.server.put(allocation)
+      try await until("known") { await client.allocation(id) != nil }
+
+      allocation.deploymentID = Identifier(random: 1, 2)
+      fixture.server.put(allocation)
+      try await until("in the deployment") { await client.allocation(id)?.deploymentID.isNone == false }
+      fixture.server.stop(id)
+
+      let last = try await fixture.server.update(of: id, "complete") { $0.clientStatus == .complete }
+      #expect(last.deploymentStatus?.healthy == (waits ? nil : false))
+    }
+  }
+
   /// The one between is stopped while it waits, or before the client hears of it; the first still runs then.
   @Test(arguments: [true, false])
   func aReplacementWaitsForWhatAStoppedPredecessorWaitedFor(hasWaited: Bool) async throws {
