@@ -152,7 +152,8 @@ extension Goal {
     summary[.down] = !summary[.available]
     summary[.downToMoves] = holder?.isAvailableToMoves != true
     summary[.unsteady] = !summary[.steady]
-    summary[.ticketWhileUp] = hasTicket && summary[.available]
+    // One that is only steady counts too, or all instances that have just started would get a ticket at once.
+    summary[.ticketWhileUp] = hasTicket && (summary[.available] || summary[.steady])
   }
 
   private func markProgress(of member: Member, _ summary: inout Summary) {
