@@ -355,7 +355,9 @@ import Transport
   @Test(arguments: [true, false]) func aWaitDoesNotCountTowardsTheHealthyDeadline(waits: Bool) async throws {
     try await withClient { fixture, client in
       var allocation = makeAllocation(type: "service", tasks: [makeTask(script: "exec sleep 600")]) { job, allocation in
-        job.taskGroups[0].update = UpdateStrategy.with { $0.healthyDeadline = .zero }
+        var update = UpdateStrategy()
+        update.healthyDeadline = .seconds(0)
+        job.taskGroups[0].update = update
         allocation.awaitsPredecessor = waits
       }
       let id = allocation.id
