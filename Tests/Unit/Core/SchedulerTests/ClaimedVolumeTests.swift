@@ -240,13 +240,7 @@ import Testing
     try cluster.apply(.jobRegistration(parent))
 
     func launch(_ id: String) throws -> [Identifier] {
-      cluster.now = cluster.now + .hours(24)
-      var launch = ChildJobLaunch()
-      launch.namespace = "default"
-      launch.parentID = "a"
-      launch.childID = id
-      launch.launchTime = cluster.now
-      try cluster.apply(.childJobLaunch(launch))
+      try cluster.launch(id)
       try cluster.evaluate(id)
       return cluster.running(id).map(\.nodeID)
     }

@@ -353,26 +353,15 @@ import Testing
     parent.job.periodic?.prohibitOverlap = true
     try cluster.apply(.jobRegistration(parent))
 
-    try launch("a/periodic-1")
+    try cluster.launch("a/periodic-1")
     try cluster.evaluate("a/periodic-1")
-  }
-
-  /// - Parameter id: empty for a launch that is skipped.
-  private mutating func launch(_ id: String) throws {
-    cluster.now = cluster.now + .hours(24)
-    var launch = ChildJobLaunch()
-    launch.namespace = "default"
-    launch.parentID = "a"
-    launch.childID = id
-    launch.launchTime = cluster.now
-    try cluster.apply(.childJobLaunch(launch))
   }
 
   @Test mutating func aLaunchThatHasNotStartedByTheNextBlocksItsJob() throws {
     try launchPeriodically()
     #expect(health.status == .active && health.reason.isEmpty)
 
-    try launch("")
+    try cluster.launch("")
     #expect(health.status == .blocked && health.reason.contains("later launches are skipped"))
     #expect(JobVerdict(ofJob: JobKey("default", "a"), cluster.dryRun).outcome == .blocked)
 
@@ -399,5 +388,19 @@ import Testing
 
     try report(first, .failed)
     #expect(health.reasonWithoutOutput.contains(crash))
+  }
+}
+
+extension Cluster {
+  /// Launches the periodic job "a" a day later.
+  /// - Parameter id: empty for a launch that is skipped.
+  mutating func launch(_ id: String) throws {
+    now = now + .hours(24)
+    var launch = ChildJobLaunch()
+    launch.namespace = "default"
+    launch.parentID = "a"
+    launch.childID = id
+    launch.launchTime = now
+    try apply(.childJobLaunch(launch))
   }
 }
