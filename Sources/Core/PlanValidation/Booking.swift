@@ -33,6 +33,11 @@ struct Booking: Equatable {
   /// The allocations whose resources it takes as soon as they have ended.
   var awaited: [Identifier] { startsAfter.filter { $0 != sharesWith } }
 
+  /// How much of CPU, memory or disk it needs that its predecessor does not have.
+  func need(_ amount: (Demand) -> Int32, beyond predecessor: Booking?) -> Int {
+    max(Int(amount(demand)) - Int(predecessor.map { amount($0.demand) } ?? 0), 0)
+  }
+
   /// Its ports, cores and devices.
   var exclusiveAmounts: [Resource: Int] {
     var amounts: [Resource: Int] = [:]

@@ -24,9 +24,9 @@ struct NodeLoad {
       // A standby whose predecessor has ended has lost its claim. It is checked again if a plan releases it.
       if booking.sharesWith != nil, predecessor == nil { continue }
 
-      cpu += max(Int(booking.demand.cpu) - Int(predecessor?.demand.cpu ?? 0), 0)
-      memory += max(Int(booking.demand.memory) - Int(predecessor?.demand.memory ?? 0), 0)
-      disk += max(Int(booking.demand.disk) - Int(predecessor?.demand.disk ?? 0), 0)
+      cpu += booking.need(\.cpu, beyond: predecessor)
+      memory += booking.need(\.memory, beyond: predecessor)
+      disk += booking.need(\.disk, beyond: predecessor)
       if predecessor == nil { allocations += 1 }
 
       let shared = predecessor?.exclusiveAmounts ?? [:]

@@ -159,27 +159,37 @@ public struct PlanValidator {
     }.min()
   }
 
-  /// The common case, which needs only the node's totals.
+  /// The common case, which needs only the node's totals. A standby counts with what it needs beyond its predecessor, so an
+  /// update on a full node is such a case too.
   private func fitsFreeCapacity(_ added: [Booking], _ slot: Int, _ columns: NodeColumns) -> Bool {
-    var cpu = Int(columns.cpuUsed[slot])
-    var memory = Int(columns.memoryUsed[slot])
-    var disk = Int(columns.diskUsed[slot])
+    var cpu = 0
+    var memory = 0
+    var disk = 0
+    var allocations = 0
     var ports: Set<Int> = []
 
     for booking in added {
       guard booking.grants.isEmpty else { return false }
-      cpu += Int(booking.demand.cpu)
-      memory += Int(booking.demand.memory)
-      disk += Int(booking.demand.disk)
+      let shared = booking.sharesWith.flatMap(state.allocation)?.value
+      let predecessor = shared.flatMap { $0.holdsResources ? Booking($0) : nil }
+      cpu += booking.need(\.cpu, beyond: predecessor)
+      memory += booking.need(\.memory, beyond: predecessor)
+      disk += booking.need(\.disk, beyond: predecessor)
+      if predecessor == nil { allocations += 1 }
 
-      for port in booking.ports {
+      for port in booking.ports where predecessor?.ports.contains(port) != true {
         let isTaken = columns.ports[slot].isUsed(UInt16(clamping: port.value), on: "")
         if isTaken || !ports.insert(port.value).inserted { return false }
       }
     }
 
-    let limit = Int(columns.allocationLimit[slot])
-    guard limit == 0 || columns.held[slot].count + added.count <= limit else { return false }
-    return cpu <= columns.cpuTotal[slot] && memory <= columns.memoryTotal[slot] && disk <= columns.diskTotal[slot]
+    func fits(_ need: Int, _ used: some BinaryInteger, _ total: some BinaryInteger) -> Bool {
+      need == 0 || Int(used) + need <= total
+    }
+    let limit = columns.allocationLimit[slot]
+    return fits(cpu, columns.cpuUsed[slot], columns.cpuTotal[slot])
+      && fits(memory, columns.memoryUsed[slot], columns.memoryTotal[slot])
+      && fits(disk, columns.diskUsed[slot], columns.diskTotal[slot])
+      && (limit == 0 || fits(allocations, columns.held[slot].count, limit))
   }
 }

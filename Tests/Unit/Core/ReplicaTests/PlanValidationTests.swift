@@ -150,6 +150,26 @@ import Testing
     #expect(problem(preemption).hasSuffix("(5000 of 4000)"))
   }
 
+  @Test mutating func aFullNodeTakesAStandbyOnlyIfItNeedsNothingMore() throws {
+    try apply(.planResult(plan(placing: 3)))
+    let old = cluster.placed[0].id
+
+    var update = plan(placing: 1)
+    update.placements[0].isStandby = true
+    update.placements[0].previous = old
+    #expect(problem(update).contains("CPU"))
+
+    update.placements[0].startsAfter = [old]
+    #expect(problem(update) == "")
+
+    update.placements[0].diskOverheadMB = 1_000_000_000
+    #expect(problem(update).contains("disk"))
+
+    update.placements[0].diskOverheadMB = 0
+    update.placements += plan(placing: 1).placements
+    #expect(problem(update).hasSuffix("(5000 of 4000)"))
+  }
+
   @Test(arguments: ["10.0.0.2", "0.0.0.0"]) mutating func aPortBelongsToItsAddress(address: String) {
     var pair = plan(placing: 2, with: .port)
     pair.placements[1].ports[0].hostIP = address
