@@ -43,7 +43,9 @@ extension Goal {
     if needsTidying(member) { return .tidy }
     if member.record.isRetired { return member.leaving.isEmpty ? .retire(.countReduced) : nil }
     if let reason = reasonToRetire(member) { return .retire(reason) }
-    if let hasFailed = successorHasToGo(member) { return .dropSuccessor(hasFailed: hasFailed) }
+    if let hasFailed = successorHasToGo(member) {
+      return onlySuccessorServes(member) ? .takeOver : .dropSuccessor(hasFailed: hasFailed)
+    }
     if member.fit == .excluded, let holder = member.liveHolder, holder.isAskedToMove, !holder.isDraining {
       return .cancelMove
     }
@@ -131,6 +133,12 @@ extension Goal {
     return isWanted && member.fit != .excluded ? nil : false
   }
 
+  /// Dropping such a successor would take the instance down. As the holder, it is stopped only within the budget.
+  private func onlySuccessorServes(_ member: Member) -> Bool {
+    guard let successor = member.successor, successor.serves, !successor.isForcedToMove else { return false }
+    return !member.mayServe
+  }
+
   // MARK: Row 4
 
   private func lossOfHolder(_ member: Member) -> Row? {
@@ -168,8 +176,9 @@ extension Goal {
       return record
     }
 
-    // A node that was lost starts afresh when it returns.
-    if holder.serves || holder.isLost, record.standing == .fallen { record.standing = .sound }
+    // A node that was away starts afresh when it returns. Its only failure may have been that it sent no report.
+    let isAway = holder.isLost || !holder.isReachable
+    if holder.serves || isAway, record.standing == .fallen { record.standing = .sound }
     if holder.isLive, holder.isHealthy {
       record.standing = .sound
       if holder.stored?.value.isCanary == false { record.goodVersion = holder.version }
