@@ -228,7 +228,7 @@ private struct GroupAdoption {
       earlier?.leftOutNodes.contains(place.node) == true || earlier?.downIndexes.contains(place.index) == true
     if wasDown, copy?.mayServe == false {
       instance.standing = .fallen
-    } else if isSuspect == true || hasHaltedValue
+    } else if isSuspect == true || hasHaltedValue || isDownSinceMove(started)
       || job.type == .service && holder.deploymentID == deployment?.id && deployment?.isActive == true
     {
       instance.standing = .owed
@@ -238,5 +238,13 @@ private struct GroupAdoption {
     if isOnTrial, instance.ticket == nil, !holder.previousAllocation.isNone {
       instance.ticket = Instance.Ticket(.update, .trial)
     }
+  }
+
+  /// Whether a voluntary move has stopped a copy, and none has outlasted its `healthy_deadline` since.
+  /// - Parameter started: the newest first.
+  private func isDownSinceMove(_ started: [StoredAllocation]) -> Bool {
+    let since = started.prefix { $0.stopReason != .migrating || $0.desiredTransition.prepare != true }
+    let deadline = group.update?.healthyDeadline ?? Readiness.defaultDeadline
+    return since.count < started.count && since.allSatisfy { $0.modifyTime - $0.createTime < deadline }
   }
 }
