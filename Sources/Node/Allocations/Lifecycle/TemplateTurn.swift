@@ -147,8 +147,9 @@ package struct TemplateTurn: Record {
   }
 
   /// A task has failed, or `healthy_deadline` is over.
+  /// - Parameter works: its tasks run and its checks pass, although not for long enough.
   /// - Returns: whether it goes back to the values before.
-  package mutating func becameUnhealthy(_ reason: String, canRevert: Bool) -> Bool {
+  package mutating func becameUnhealthy(_ reason: String, canRevert: Bool, works: Bool = false) -> Bool {
     guard status.phase == .trying else {
       if status.phase == .reverting { status.phase = .broken }
       return false
@@ -156,7 +157,10 @@ package struct TemplateTurn: Record {
     let earlier: [SourceChange] =
       status.failed.filter { !status.taken.has($0) } + superseded.filter { !status.failed.has($0) }
     (status.failed, status.failure) = (earlier.suffix(Self.rememberedFailures) + status.taken, reason)
-    (status.phase, hasReverted) = (canRevert ? .reverting : .broken, canRevert)
-    return canRevert
+
+    // The values before a retry had stopped working, so going back would only take a serving instance down.
+    hasReverted = canRevert && !(isRetry && works)
+    status.phase = hasReverted ? .reverting : .broken
+    return hasReverted
   }
 }

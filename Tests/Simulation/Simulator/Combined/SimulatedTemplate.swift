@@ -159,7 +159,8 @@ extension SimulatedRunner {
       template.before = nil
       template.isOnTrial = false
     case .unhealthy(let reason):
-      guard template.turn.becameUnhealthy(reason, canRevert: canRevert) else { return }
+      let serves = !hasFailed && runs && works
+      guard template.turn.becameUnhealthy(reason, canRevert: canRevert, works: serves) else { return }
       template.current = template.before
       template.heldValues.valuesChanged(isRetry: template.turn.isRetry, now: worker.now)
     }

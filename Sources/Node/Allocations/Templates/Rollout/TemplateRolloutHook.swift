@@ -340,7 +340,8 @@ package final class TemplateRolloutHook: AllocationHook {
       tasksInTurn = []
     case .unhealthy(let reason):
       let isNews: Bool = kept.turn.status.phase == .trying
-      let reverts: Bool = kept.turn.becameUnhealthy(reason, canRevert: canRevert(context))
+      let serves = problem == nil && runs && works(context)
+      let reverts: Bool = kept.turn.becameUnhealthy(reason, canRevert: canRevert(context), works: serves)
       if reverts { heldValues.valuesChanged(isRetry: kept.turn.isRetry, now: now) }
       let text: String = "Not healthy with the change of \(kept.turn.status.taken.summary): \(reason)"
       for (task, old) in kept.before where isNews {

@@ -58,5 +58,12 @@ import Testing
     let afterwards = turn.takes(in: situation, now: moment(1))
 
     #expect(!whileItWorks && afterwards && turn.isRetry && turn.status.phase == .trying)
+
+    var stillDown = turn
+    let returns = stillDown.becameUnhealthy("too late", canRevert: true, works: false)
+    #expect(returns && stillDown.status.phase == .reverting)
+
+    let leavesWorkingValue = turn.becameUnhealthy("too late", canRevert: true, works: true)
+    #expect(!leavesWorkingValue && turn.status.phase == .broken)
   }
 }
