@@ -184,7 +184,9 @@ package final class Reconciler {
       group.fitCanaries()
       group.updateGoal()
       let isOpen = group.goal.gate == .open || group.goal.position == nil
-      if isOpen || scaled.contains(group.name) { group.fitCount() }
+      // A failed version can still get to serve on all instances, if there is no other to place.
+      let hasWorked = group.rollout.proven == job.version
+      if isOpen || hasWorked || scaled.contains(group.name) { group.fitCount() }
     }
   }
 

@@ -50,13 +50,15 @@ struct BudgetCount {
   /// While canaries wait, the count of the last version without them holds. That can be a scaling, although a move's old
   /// copy or a restored instance still runs the version before it.
   private static func countUntilPromotion(of allocation: StoredAllocation, _ state: StateReader) -> Int? {
-    let unpromoted = state.deployments(ofJob: allocation.jobKey).map(\.value).filter {
-      $0.taskGroups[allocation.groupName]?.awaitsPromotion == true
-    }
+    let name = allocation.groupName
+    let deployments = state.deployments(ofJob: allocation.jobKey).map(\.value).sorted { $0.jobVersion > $1.jobVersion }
+    let unpromoted = deployments.filter { $0.taskGroups[name]?.awaitsPromotion == true }
     let versions = state.job(allocation.jobKey)?.versions.map(\.spec.value) ?? []
     let held = versions.first { version in !unpromoted.contains { $0.jobVersion == version.version } }
 
-    return held?.group(named: allocation.groupName)?.count
+    // The job's history may have dropped that version.
+    let deployed = deployments.compactMap { $0.taskGroups[name] }.first { !$0.awaitsPromotion }
+    return held == nil ? deployed?.desiredTotal : held?.group(named: name)?.count
   }
 
   /// Generated jobs have the same in `update` and in `migrate`.
