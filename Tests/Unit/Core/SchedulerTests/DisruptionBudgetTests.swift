@@ -247,7 +247,7 @@ import Testing
     #expect(why.reasons.last == "an earlier version keeps running with 3 allocations")
   }
 
-  @Test(arguments: [true, false]) func aRestartOnAnIneligibleNodeAsksTheBudget(othersServe: Bool) throws {
+  @Test(arguments: [true, false]) func aRestartOnAnIneligibleNodeStopsNothing(othersServe: Bool) throws {
     var web = try ServingCluster(ServingCluster.job("a", type: .system))
     let old = web.live
     try web.report(old[0], passes: othersServe) {
@@ -260,7 +260,10 @@ import Testing
     closure.eligibility = .ineligible
     try web.cluster.apply(.nodeEligibilityUpdate(closure))
     try web.move([old[1].id])
-    #expect(web.isLive(old[1]) == !othersServe)
+    #expect(web.isLive(old[1]))
+
+    let request = web.cluster.reader.allocation(old[1].id)?.value.desiredTransition
+    #expect((request?.migrate == true) == !othersServe, "it is given up as soon as it has had its turn")
   }
 
   @Test func aRestartOfAnOutdatedSystemAllocationAsksTheBudget() throws {
