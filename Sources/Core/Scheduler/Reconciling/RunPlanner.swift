@@ -57,9 +57,8 @@ final class RunPlanner: Planner {
   }
 
   func placeAheadOfVolumes(_ request: PlacementRequest, in name: String) -> Copy? {
-    guard run.features.usesStandbys, !run.isProbe, let old = request.previous,
-      let user = VolumeUser(old, running: request.job)
-    else { return nil }
+    guard run.features.usesStandbys, !run.isProbe, let old = request.previous else { return nil }
+    let user = VolumeUser(old, replacedBy: request)
     prepareToPlace()
     run.withholdReservations(whilePlacing: [user.group])
 

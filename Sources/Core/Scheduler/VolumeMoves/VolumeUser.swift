@@ -1,5 +1,6 @@
 import Codec
 import Model
+import Reconciler
 import State
 
 /// An instance that has to run wherever a volume is.
@@ -19,6 +20,14 @@ struct VolumeUser {
 
   init?(_ allocation: Shared<StoredAllocation>, running spec: Shared<Job>) {
     self.init(spec, group: allocation.value.groupName, index: Int(allocation.value.nameIndex))
+    self.allocation = allocation
+  }
+
+  /// The version that the request names may call the group otherwise.
+  init(_ allocation: Shared<StoredAllocation>, replacedBy request: PlacementRequest) {
+    spec = request.job
+    groupIndex = request.groupIndex
+    index = request.nameIndex
     self.allocation = allocation
   }
 
