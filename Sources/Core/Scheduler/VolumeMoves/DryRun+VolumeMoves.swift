@@ -86,10 +86,15 @@ extension DryRun {
       throw HostVolumePlacement.Failure(message: "the nodes that could take the volume must be upgraded first")
     }
 
-    // The data is worth having even if its jobs fit nowhere yet.
+    // Its jobs' other volumes on the same node will have to follow it.
     let users = Self.essential(among: reader.users(of: [volume]))
+    let companions = reader.hostVolumes.map(\.value.value).filter { other in
+      other.id != volume.id && other.nodeID == volume.nodeID && users.contains { !$0.requests(for: other).isEmpty }
+    }
+
+    // The data is worth having even if its jobs fit nowhere yet.
     for choice in [holder, nodes] where !choice.isEmpty {
-      if let found = try? node(for: users, with: [arriving], among: choice, avoiding: []) { return found }
+      if let found = try? node(for: users, with: [arriving] + companions, among: choice, avoiding: []) { return found }
     }
     return fallback
   }

@@ -187,7 +187,13 @@ public struct VolumeBackupEndpoints: Subsystem {
   }
 
   private static func newest(among found: [Found], of volume: DynamicHostVolume?) throws(ServerError) -> Identifier {
-    let newest = found.map(\.manifest.backup).last { !$0.isReplacedData }
+    // A deleted volume of the same name may have been another replica's.
+    let usable = found.map(\.manifest.backup).filter { !$0.isReplacedData }
+    let own = usable.filter { $0.volumeID == volume?.id }
+    guard !own.isEmpty || Set(usable.map(\.volumeID)).count <= 1 else {
+      throw ServerError(.conflict, "several deleted volumes of that name have backups: choose a backup with -at")
+    }
+    let newest = own.last ?? usable.last
 
     // Nobody may get older data than they think.
     if let known = volume?.backups.last(where: { !$0.isReplacedData }), known.time > newest?.time ?? .zeroValue {
