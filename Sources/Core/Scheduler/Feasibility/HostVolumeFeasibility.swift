@@ -87,11 +87,22 @@ extension SchedulingRun {
       }
     }
 
-    // Nothing is claimed on a network file system, but a local directory of the same name lacks its files all the same.
     for volume in job?.value.claimedVolumes(of: group) ?? [] where !volume.perAlloc {
       let name = volume.source
-      guard !claims.contains(where: { $0.volumeName == name }), hasUsedNetworkVolume(name, in: group) else { continue }
+      guard !claims.contains(where: { $0.volumeName == name }) else { continue }
 
+      let taken = claimsOfPeers(on: volume, besides: request, of: group)
+      candidates.removeAll { slot in
+        guard let node = columns.nodes[Int(slot)]?.value, taken.contains(where: { $0.isMet(on: node) }) else {
+          return false
+        }
+
+        excluded.append((Int(slot), "sticky host volume is claimed"))
+        return true
+      }
+
+      // Nothing is claimed on a network file system, but a local directory of the same name lacks its files all the same.
+      guard hasUsedNetworkVolume(name, in: group) else { continue }
       candidates.removeAll { slot in
         guard let node = columns.nodes[Int(slot)]?.value, node.hostVolumes[name] != nil,
           !state.isOnNetwork(volume: name, of: node)
@@ -102,6 +113,22 @@ extension SchedulingRun {
       }
     }
     return (excluded, decisive)
+  }
+
+  /// The volumes that other instances had while this one ran on another of the same name. An instance that has lost its own
+  /// volume waits for a new one, and does not start on the files of a running replica.
+  private func claimsOfPeers(on volume: VolumeRequest, besides request: PlacementRequest, of group: TaskGroup)
+    -> [HostVolumeClaim]
+  {
+    guard volume.accessMode != "single-node-multi-writer", job?.value.type == .service,
+      let previous = request.previous?.value, !previous.hasFailedToStart,
+      previous.hostVolumeRequests.contains(where: { $0.source == volume.source })
+    else { return [] }
+
+    return state.bindingClaims(of: key, group: group).filter { claim in
+      claim.volumeName == volume.source && claim.createIndex <= previous.modifyIndex
+        && state.node(with: claim)?.id != previous.nodeID
+    }
   }
 
   private func hasUsedNetworkVolume(_ name: String, in group: TaskGroup) -> Bool {
