@@ -51,7 +51,7 @@ private struct StayingVolumes {
       guard let job = state.job(JobKey(disk.namespace, disk.jobID))?.spec.value, !job.runsOnEveryNode else {
         return false
       }
-      return (job.requiresDisks(ofGroup: disk.group) || job.group(named: disk.group) == nil)
+      return (state.isRequired(disk) || job.group(named: disk.group) == nil)
         && state.allocation(disk.allocID)?.value.holdsMigratingDisk(state) == false
     }
 

@@ -121,9 +121,10 @@ public struct DryRun: Sendable {
     // A planned version that does not require the disk ends the wait.
     for record in state.allocations(ofJob: key) where !record.value.isTerminal {
       let group: String = record.value.groupName
-      guard let loss = record.value.missingDisk, job.spec.value.requiresDisks(ofGroup: group) else {
-        continue
-      }
+      guard let loss = record.value.missingDisk else { continue }
+
+      let deciding = job.version(decidingDiskOf: group, heldBy: state.allocation(loss.allocID)?.value)
+      guard deciding.requiresDisks(ofGroup: group) else { continue }
       waits.add(.lostDisk(record, loss), to: group)
     }
     return waits

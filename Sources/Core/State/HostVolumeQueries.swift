@@ -21,9 +21,13 @@ extension StateReader {
     return instances.flatMap { $0.value.compactMap { hostVolumeClaims[$0.key]?.value } }
   }
 
-  func hostVolumeClaim(of job: JobKey, group: String, index: Int, on name: String) -> HostVolumeClaim? {
+  func hostVolumeClaims(of job: JobKey, group: String, index: Int) -> [HostVolumeClaim] {
     let ids = hostVolumeClaimsByInstance[DiskKey(claimant(for: job), group: group, index: index, scope: .none)]
-    return ids?.compactMap { hostVolumeClaims[$0.key]?.value }.first { $0.volumeName == name }
+    return ids?.compactMap { hostVolumeClaims[$0.key]?.value } ?? []
+  }
+
+  func hostVolumeClaim(of job: JobKey, group: String, index: Int, on name: String) -> HostVolumeClaim? {
+    hostVolumeClaims(of: job, group: group, index: index).first { $0.volumeName == name }
   }
 
   /// The claims that decide where an instance may run.
@@ -54,9 +58,13 @@ extension StateReader {
   }
 
   /// The volumes that a group claims by default. The current version decides, also for an allocation of an earlier one.
+  /// But a volume that it does not name stays claimed: that version has not opted out, and may never run.
   func claimedSources(of key: JobKey, group: TaskGroup) -> [String] {
     guard let job = job(key)?.spec.value else { return [] }
-    return job.claimedVolumes(of: job.group(named: group.name) ?? group).map(\.source)
+    let current = job.group(named: group.name) ?? group
+    let named = current.volumes.values.map(\.source)
+    let dropped = job.claimedVolumes(of: group).filter { !named.contains($0.source) }
+    return (job.claimedVolumes(of: current) + dropped).map(\.source)
   }
 
   /// The node that has a claimed volume; nil if that node has been removed.

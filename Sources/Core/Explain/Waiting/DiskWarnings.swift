@@ -29,10 +29,7 @@ extension StoredJob {
 
   /// Names the disks that a stop gives up; nil if there are none.
   package func warning(aboutStopping purges: Bool, _ state: StateReader) -> String? {
-    let job: Job = spec.value
-    let lost: [InstanceDisk] = state.disks(ofJob: key).filter {
-      purges || job.group(named: $0.group) != nil && !job.keepsIdleDisks(ofGroup: $0.group)
-    }
+    let lost: [InstanceDisk] = state.disks(ofJob: key).filter { purges || !state.isKeptIdle($0) }
     if lost.isEmpty { return nil }
 
     var places: [String] = lost.prefix(Self.mostNamedDisks).map {

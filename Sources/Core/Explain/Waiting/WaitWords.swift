@@ -175,7 +175,7 @@ struct WaitWords {
 
   private func pinned(by disk: InstanceDisk, _ shortage: Shortage, of group: String) -> String {
     let start: String = "the disk of \(disk.jobID).\(disk.group)[\(disk.index)] is on node \"\(disk.nodeName)\""
-    guard job.spec.value.requiresDisks(ofGroup: disk.group) else {
+    guard state.isRequired(disk) else {
       return start + ", where an earlier allocation is still stopping"
     }
 

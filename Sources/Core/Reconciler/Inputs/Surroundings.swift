@@ -10,6 +10,9 @@ package protocol Surroundings: AnyObject {
   /// - Parameter group: says what counts as healthy.
   func copy(_ id: Identifier, in group: TaskGroup) -> Copy?
 
+  /// The version that has last written to the data of an index. That data can outlast the instance's record.
+  func lastWriter(ofIndex index: Int, in group: TaskGroup) -> Shared<Job>?
+
   /// A version of the job; nil if nothing keeps it any more.
   func version(_ number: UInt64) -> Shared<Job>?
 

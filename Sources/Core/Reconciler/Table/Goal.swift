@@ -129,10 +129,11 @@ package final class Goal {
       isOnEveryNode ? member.record.goodVersion.map { max($0, rollout.proven ?? 0) } : member.record.goodVersion
     guard let known = version(good) ?? version(rollout.proven) else { return (spec, false) }
 
-    if let last = member.holder ?? member.away.last, last.version > known.value.version ?? 0,
-      self.group(in: last.job.value)?.writesLastingData == true, differ(last.job.value, from: known.value)
+    let last = (member.holder ?? member.away.last)?.job ?? world.lastWriter(ofIndex: member.place.index, in: group)
+    if let last, last.value.version ?? 0 > known.value.version ?? 0,
+      self.group(in: last.value)?.writesLastingData == true, differ(last.value, from: known.value)
     {
-      return (last.job, true)
+      return (last, true)
     }
     return (isOnlyScaled(from: known.value) ? spec : known, false)
   }

@@ -107,7 +107,7 @@ struct GarbageCollection {
       if type == .service, !state.hostVolumeClaims(of: key).isEmpty { continue }
 
       // Batch work that has failed resumes from its disk when it is run again.
-      if state.disks(ofJob: key).contains(where: { job.spec.value.keepsIdleDisks(ofGroup: $0.group) }) { continue }
+      if state.disks(ofJob: key).contains(where: state.isKeptIdle) { continue }
 
       let evaluations = state.evaluations(ofJob: key)
       let allocations = state.allocations(ofJob: key)

@@ -88,7 +88,7 @@ package enum DrainEnd: Sendable {
   private static func mustLeave(_ item: NodeData, _ state: StateReader) -> Bool {
     guard item.kind == .disk else { return true }
     guard let holder = state.allocation(item.id)?.value else { return false }
-    return state.job(holder.jobKey)?.spec.value.requiresDisks(ofGroup: holder.groupName) == true
+    return state.disks[DiskKey(holder)].map { state.isRequired($0.value) } ?? false
   }
 
   private static func canStillLeave(_ volume: NodeData, _ state: StateReader) -> Bool {

@@ -20,10 +20,8 @@ extension SchedulingRun {
 
     var homes: [Int: Identifier] = [:]
     for claim in state.bindingClaims(of: key, group: group) { homes[claim.allocIndex] = state.node(with: claim)?.id }
-    if job.requiresDisks(ofGroup: group.name) {
-      for disk in state.disks(ofJob: key) where disk.group == group.name && disk.scope.isNone {
-        if !disk.mayMigrate(to: group, state) { homes[disk.index] = disk.nodeID }
-      }
+    for disk in state.disks(ofJob: key) where disk.group == group.name && disk.scope.isNone {
+      if state.isRequired(disk), !disk.mayMigrate(to: group, state) { homes[disk.index] = disk.nodeID }
     }
 
     let count: Int = job.group(named: name)?.count ?? 1

@@ -51,6 +51,7 @@ struct DiskDecision {
   private var group: TaskGroup? { job.spec.value.group(named: key.group.text) }
   private var live: [StoredAllocation] { allocations.filter { !$0.isTerminal } }
   private var holder: StoredAllocation? { allocations.first { $0.id == disk?.allocID } }
+  private var decidingVersion: Job { job.version(decidingDiskOf: key.group.text, heldBy: holder) }
   private var nextGeneration: UInt64 { (disk?.generation ?? 0) &+ 1 }
 
   private var heir: StoredAllocation? {
@@ -99,7 +100,7 @@ struct DiskDecision {
 
   /// Whether the instance keeps its data.
   private var isWanted: Bool {
-    let isKeptIdle: Bool = job.spec.value.keepsIdleDisks(ofGroup: key.group.text)
+    let isKeptIdle: Bool = decidingVersion.keepsIdleDisks(ofGroup: key.group.text)
     guard let holder, !job.isStopped || isKeptIdle else { return false }
 
     // An update that drops the disk may still fail.
@@ -179,8 +180,7 @@ struct DiskDecision {
       return
     }
 
-    // The current version decides, so that an operator can give the data up by changing the job.
-    let waits: Bool = obstacle != nil && job.spec.value.requiresDisks(ofGroup: key.group.text)
+    let waits: Bool = obstacle != nil && decidingVersion.requiresDisks(ofGroup: key.group.text)
     var order: DiskOrder = waits ? DiskOrder(.wait) : DiskOrder(.create, generation: nextGeneration)
     order.loss = obstacle
 

@@ -17,7 +17,7 @@ extension SchedulingRun {
   /// The disk that ties a placement to its node; nil if the placement may go elsewhere.
   func pinningDisk(for request: PlacementRequest, of group: TaskGroup) -> InstanceDisk? {
     guard let disk = disk(for: request, of: group), !disk.mayMigrate(to: group, state) else { return nil }
-    if job?.value.requiresDisks(ofGroup: group.name) == true { return disk }
+    if state.isRequired(disk) { return disk }
     guard columns.slot(of: disk.nodeID).map(columns.isCandidate) == true else { return nil }
 
     // A hand-over that has failed, as into a smaller size, must not turn into an empty start elsewhere.

@@ -40,6 +40,10 @@ final class JobSurroundings: Surroundings {
     return found
   }
 
+  func lastWriter(ofIndex index: Int, in group: TaskGroup) -> Shared<Job>? {
+    state.lastWriter(ofIndex: index, in: group, of: key)?.job
+  }
+
   func method(toUpdate allocation: StoredAllocation, to group: TaskGroup, of job: Job) -> UpdateMethod {
     if allocation.groupName != group.name || UpdateEffect.runsOtherImage(allocation, than: group) {
       return .replacement

@@ -70,6 +70,11 @@ extension StateReader {
     for (key, job) in jobs.from(JobKey(name, "")) {
       guard key.namespace == name else { break }
       if job.status != .dead { return .namespaceInUse(name, key) }
+      if disks(ofJob: key).contains(where: isKeptIdle) {
+        return .volumeInUse(
+          "namespace \"\(name)\" has the sticky disks of job \"\(key.id)\"; "
+            + "delete them first with `serai job stop -purge \(key.asCommandTarget)`")
+      }
     }
     if let key = csiVolumes.from(CSIVolumeKey(name, "")).first(where: { _ in true })?.key,
       key.namespace == name

@@ -34,8 +34,7 @@ extension Job {
 
   /// Only `required` keeps an instance waiting for a disk whose node is lost.
   private func lossOfUnreachable(_ disk: InstanceDisk, _ state: StateReader) -> [String] {
-    let isAwaited: Bool = state.job(key)?.spec.value.requiresDisks(ofGroup: disk.group) == true
-    guard isAwaited, let new = group(named: disk.group), !requiresDisks(of: new),
+    guard state.isRequired(disk), let new = group(named: disk.group), !requiresDisks(of: new),
       state.node(disk.nodeID)?.value.status != .ready
     else { return [] }
     return ["without required, its disks on node \"\(disk.nodeName)\", which is not ready, are given up and deleted"]

@@ -19,9 +19,7 @@ extension ConnectedClients {
     guard let disk = reader.disks[DiskKey(previous)]?.value, disk.allocID == previous.id else { return nil }
 
     let trail = await follow(HandOverTrail(of: disk, for: heir, restoredAt: reader.restoredAt))
-    let isRequired = reader.job(previous.jobKey)?.spec.value.requiresDisks(ofGroup: disk.group) == true
-
-    switch trail.diskSource(isRequired: isRequired, reader) {
+    switch trail.diskSource(isRequired: reader.isRequired(disk), reader) {
     case .copy(let copy): return copy
     case .awaited(let node): throw RPCError(.unavailable, "it is on node \"\(node)\", which cannot send it yet")
     case .gone(let node): throw RPCError(.notFound, "it was handed to node \"\(node)\", which no longer has it")

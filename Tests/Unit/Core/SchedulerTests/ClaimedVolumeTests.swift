@@ -232,6 +232,70 @@ import Testing
     #expect(cluster.running("a").filter { $0.nameIndex == 1 }.map(\.nodeID) == spare)
   }
 
+  @Test(arguments: ["", "single-node-multi-writer"])
+  func aReplicaThatHasLostItsVolumeDoesNotTakeItsPeers(accessMode: String) throws {
+    var cluster = try cluster()
+    var service = job(count: 2)
+    service.editGroup { $0.volumes["data"]?.accessMode = accessMode }
+    try cluster.run(service)
+    try cluster.settle("a", healthy: true)
+    let peer = try #require(cluster.running("a").first { $0.nameIndex == 0 })
+    try #require(Set(cluster.running("a").map(\.nodeID)).count == 2)
+
+    for node in cluster.reader.nodes.map(\.key) where node != peer.nodeID { try cluster.setStatus(node, .down) }
+    try cluster.evaluate("a", .nodeUpdate)
+    var change = HostVolumeChange()
+    change.removedClaim = try #require(cluster.reader.hostVolumeClaims(of: key).first { $0.allocIndex == 1 }).id
+    try cluster.apply(.hostVolumeChange(change))
+    try cluster.evaluate("a", .nodeUpdate)
+    #expect(cluster.running("a").count == (accessMode.isEmpty ? 1 : 2))
+
+    var spare = makeNode(9)
+    spare.hostVolumes["data"] = HostVolumeInfo()
+    try cluster.add(spare)
+    try cluster.evaluate("a", .nodeUpdate)
+    #expect(cluster.running("a").count == 2)
+  }
+
+  /// Version 0 has worked. Version 1 has other tasks and this source, and its deployment has failed.
+  private func failedUpdate(source: String) throws -> Cluster {
+    var cluster = try cluster()
+    var service = job()
+    service.editGroup { group in
+      group.update = UpdateStrategy()
+      group.update?.maxParallel = 1
+    }
+    try cluster.run(service)
+    try cluster.settle("a", healthy: true)
+    try cluster.evaluate("a")
+
+    service = service.destructivelyChanged()
+    service.editGroup { $0.volumes["data"]?.source = source }
+    try cluster.run(service)
+    try cluster.settle("a")
+    try cluster.setDeployment(of: "a", .failed)
+    return cluster
+  }
+
+  @Test func aFailedVersionWithAnotherVolumeIsNoOptOut() throws {
+    var cluster = try failedUpdate(source: "elsewhere")
+    try #require(cluster.running("a").map(\.version) == [0])
+    #expect(try loseNode(&cluster).waitCodes["web"] == .volume)
+  }
+
+  @Test func scalingHandsNoDataToAnOlderVersion() throws {
+    var cluster = try failedUpdate(source: "data")
+    try #require(cluster.running("a").map(\.version) == [1])
+
+    var scaled = try #require(cluster.reader.job(key)).spec.value
+    for count in [0, 2] {
+      scaled.editGroup { $0.count = count }
+      try cluster.run(scaled)
+      try cluster.settle("a")
+    }
+    #expect(cluster.running("a").sorted { $0.nameIndex < $1.nameIndex }.map(\.version) == [1, 0])
+  }
+
   @Test func aPeriodicLaunchWaitsForTheVolumeOfTheLaunchBefore() throws {
     var cluster = try cluster()
     var parent = JobRegistration()

@@ -358,6 +358,46 @@ import Testing
     #expect(web.disk == nil && !web.current(old).retainsDisk)
   }
 
+  @Test(arguments: [nil, false] as [Bool?]) func aFailedVersionWithoutTheDiskIsNoOptOut(required: Bool?) throws {
+    var (web, first, old) = try kept(migrate: false, required: required)
+    var next = ServingCluster.job("b", count: 1)
+    next.edition = first.edition
+    try web.run(next)
+    try web.cluster.setDeployment(of: "web", .failed)
+    try web.evaluate()
+
+    try web.lose(old.nodeID)
+    #expect(web.live.isEmpty == (required == nil))
+
+    try web.cluster.stop("web")
+    try web.decideDisks()
+    #expect(web.current(old).retainsDisk == (required == nil))
+  }
+
+  @Test func aNamespaceWithAKeptDiskIsDeletedOnlyAfterThePurge() throws {
+    var (web, _, _) = try kept(migrate: false, required: nil)
+    var team = Namespace()
+    team.name = "team"
+    var upsert = NamespaceUpsert()
+    upsert.namespaces = [team]
+    try web.cluster.apply(.namespaceUpsert(upsert))
+
+    var stopped = JobRegistration()
+    stopped.job = try #require(web.stored).spec.value
+    stopped.job.namespace = team.name
+    stopped.job.stop = true
+    try web.cluster.apply(.jobRegistration(stopped))
+    #expect(web.cluster.reader.obstacle(toDeletingNamespace: team.name) == nil)
+
+    var disk = try #require(web.disk)
+    disk.namespace = team.name
+    var change = DiskChange()
+    change.disks = [disk]
+    try web.cluster.apply(.diskChange(change))
+    let obstacle = try #require(web.cluster.reader.obstacle(toDeletingNamespace: team.name))
+    #expect("\(obstacle)".contains("`serai job stop -purge -namespace team web`"))
+  }
+
   @Test(arguments: [nil, false] as [Bool?]) func aCanaryOrANewNameNeedsTheOptOut(required: Bool?) throws {
     let (web, job, _) = try kept(required: required)
     #expect(job.canaryDiskProblems.isEmpty && job.renamingProblems(in: web.cluster.reader).isEmpty)
