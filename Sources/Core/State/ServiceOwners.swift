@@ -18,9 +18,9 @@ struct ListedNames: Sendable {
   }
 
   /// Of the namespaces that have `service_names` or are confined.
-  private(set) var byNamespace: [String: Listing] = [:]
+  private(set) var byNamespace: OrderedTable<Name, Listing> = .init()
   /// By the bytes before a pattern's first `*`, so that a name is matched only against patterns that begin as it does.
-  private var claims: [[UInt8]: [Claim]] = [:]
+  private var claims: OrderedTable<Name, [Claim]> = .init()
   /// How many claims have a key of each length.
   private var keyLengths: [Int: Int] = [:]
 
@@ -28,20 +28,26 @@ struct ListedNames: Sendable {
 
   /// - Parameter listing: nil for none.
   mutating func set(_ listing: Listing?, of namespace: String) {
-    if listing == byNamespace[namespace] { return }
-
-    for key in (byNamespace[namespace]?.patterns ?? []).map(Self.key) {
-      claims[key]?.removeAll { $0.namespace == namespace }
-      if claims[key]?.isEmpty == true { claims[key] = nil }
-      keyLengths[key.count, default: 0] -= 1
-      if keyLengths[key.count] == 0 { keyLengths[key.count] = nil }
+    let former: Listing? = byNamespace.remove(Name(namespace))
+    for key in (former?.patterns ?? []).map(Self.key) {
+      claims.modify(key, initial: []) { claims in
+        claims.removeAll { $0.namespace == namespace }
+        return !claims.isEmpty
+      }
+      let length = key.text.utf8.count
+      keyLengths[length, default: 0] -= 1
+      if keyLengths[length] == 0 { keyLengths[length] = nil }
     }
 
-    byNamespace[namespace] = listing
-    for pattern in listing?.patterns ?? [] {
+    guard let listing else { return }
+    byNamespace.set(Name(namespace), listing)
+    for pattern in listing.patterns {
       let key = Self.key(of: pattern)
-      claims[key, default: []].append(Claim(namespace: namespace, glob: Glob(pattern)))
-      keyLengths[key.count, default: 0] += 1
+      claims.modify(key, initial: []) { claims in
+        claims.append(Claim(namespace: namespace, glob: Glob(pattern)))
+        return true
+      }
+      keyLengths[key.text.utf8.count, default: 0] += 1
     }
   }
 
@@ -50,14 +56,15 @@ struct ListedNames: Sendable {
     let name = name.lowercased()
     var owners: Set<String> = []
     for length in keyLengths.keys where length <= name.utf8.count {
-      for claim in claims[Array(name.utf8.prefix(length))] ?? [] where claim.glob.matches(name) {
-        owners.insert(claim.namespace)
-      }
+      let key = Name(String(decoding: name.utf8.prefix(length), as: UTF8.self))
+      for claim in claims[key] ?? [] where claim.glob.matches(name) { owners.insert(claim.namespace) }
     }
     return owners.sorted()
   }
 
-  private static func key(of pattern: String) -> [UInt8] { Array(pattern.utf8.prefix { $0 != UInt8(ascii: "*") }) }
+  private static func key(of pattern: String) -> Name {
+    Name(String(decoding: pattern.utf8.prefix { $0 != UInt8(ascii: "*") }, as: UTF8.self))
+  }
 }
 
 extension StateReader {
@@ -80,7 +87,7 @@ extension StateReader {
   private func isListedByOthers(_ name: String, than namespace: String) -> Bool {
     let owners: [String] = namespaces(listing: name)
     let isReserved: Bool =
-      listedNames.byNamespace[namespace]?.isConfined == true && AgentService(rawValue: name.lowercased()) != nil
+      listedNames.byNamespace[Name(namespace)]?.isConfined == true && AgentService(rawValue: name.lowercased()) != nil
     return (isReserved || !owners.isEmpty) && !owners.contains(namespace)
   }
 
@@ -125,10 +132,14 @@ extension State {
   }
 
   /// Has the services read again whose instances may have been hidden or shown since the listings were `old`.
-  mutating func noteListedNames(since old: [String: ListedNames.Listing], _ changes: inout Changes) {
+  mutating func noteListedNames(since old: OrderedTable<Name, ListedNames.Listing>, _ changes: inout Changes) {
+    guard changes.isRestoration || !touchedListings.isEmpty else { return }
+
     let new = reader.listedNames.byNamespace
-    let changed =
-      old.filter { new[$0.key] != $0.value }.map(\.value) + new.filter { old[$0.key] != $0.value }.map(\.value)
+    let namespaces: [Name] = changes.isRestoration ? old.map(\.key) + new.map(\.key) : touchedListings
+    let changed = Set(namespaces).filter { old[$0] != new[$0] }.flatMap { [old[$0], new[$0]].compactMap { $0 } }
+    if changed.isEmpty { return }
+
     let globs = changed.flatMap(\.patterns).map { Glob($0) }
     let hasConfined = changed.contains(where: \.isConfined)
     func isAffected(_ name: String) -> Bool {

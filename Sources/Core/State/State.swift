@@ -21,6 +21,8 @@ public struct State: Sendable {
   public internal(set) var columns = NodeColumns()
   /// Jobs whose status may have changed in this apply.
   var touchedJobs: [JobKey] = []
+  /// Namespaces whose `service_names` may have changed in this apply.
+  var touchedListings: [Name] = []
   /// The groups whose counts the current entry has changed, by deployment. Storing them once for the entry keeps many
   /// allocations from each copying a deployment of many groups.
   var recountedGroups: [Identifier: [String: DeploymentState]] = [:]
@@ -58,6 +60,7 @@ public struct State: Sendable {
     precondition(index > reader.index, "entry \(index) applied after \(reader.index)")
     let before = (index: reader.index, time: reader.time)
     let listed = reader.listedNames.byNamespace
+    touchedListings = []
     reader.index = index
     reader.time = time
     var changes = Changes(index: index, entryKind: entry.kind)
@@ -80,7 +83,7 @@ public struct State: Sendable {
     storeDeploymentCounts(&changes)
     deriveJobStatus(&changes)
     deriveCSI(after: entry, &changes)
-    if listed != reader.listedNames.byNamespace { noteListedNames(since: listed, &changes) }
+    noteListedNames(since: listed, &changes)
     for table in changes.tables {
       let at = Int(table.rawValue)
       while reader.tableIndexes.count <= at { reader.tableIndexes.append(0) }

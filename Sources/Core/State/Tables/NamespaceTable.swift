@@ -18,11 +18,13 @@ enum NamespaceTable: RecordTable {
     if row.value.serviceNames.isEmpty, !row.value.isConfined { return }
     let patterns = row.value.serviceNames.map { $0.lowercased() }
     state.reader.listedNames.set(.init(patterns: patterns, isConfined: row.value.isConfined), of: row.value.name)
+    state.touchedListings.append(key(of: row))
   }
 
   static func unindex(_ row: Row, in state: inout State) {
     state.reader.quotaUse.remove(key(of: row))
     state.reader.listedNames.set(nil, of: row.value.name)
+    state.touchedListings.append(key(of: row))
   }
 
   static func withoutSecrets(_ row: Row) -> Row? { row }

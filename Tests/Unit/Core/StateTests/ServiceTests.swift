@@ -109,6 +109,29 @@ import Testing
     #expect(names.owners(of: "shop-eu-db") == ["data"] && names.owners(of: "db") == [])
   }
 
+  @Test func onlyAChangedListingHasItsServicesReadAgain() throws {
+    var cluster = try Self.cluster()
+    _ = try offer([Self.service(1)], by: 100, in: &cluster)
+    func list(_ patterns: [String]) throws -> Changes {
+      var namespace = Namespace()
+      namespace.name = "shop"
+      namespace.serviceNames = patterns
+      var upsert = NamespaceUpsert()
+      upsert.namespaces = [namespace]
+      return try cluster.apply(.namespaceUpsert(upsert))
+    }
+
+    #expect(try list([Self.web.id]).serviceKeys == [Self.web])
+    #expect(try !list([Self.web.id]).hasNewServiceOwners)
+    #expect(try list(["other"]).serviceKeys == [Self.web])
+    #expect(try list(["another"]).serviceKeys.isEmpty)
+    #expect(try !cluster.apply(.noOperation).hasNewServiceOwners)
+
+    var deletion = NamespaceDeletion()
+    deletion.names = ["shop"]
+    #expect(try cluster.apply(.namespaceDeletion(deletion)).hasNewServiceOwners)
+  }
+
   @Test func aRoutedInstanceIsListedOnlyWhileItsChecksPass() throws {
     var cluster = try Self.cluster()
     _ = try offer([Self.service(1)], by: 100, in: &cluster, check: .critical)
