@@ -40,7 +40,7 @@ struct PresentAllocations: Sendable {
   func occupants(group: String, and absent: [Identifier: Int] = [:]) -> GroupRanking.Occupants {
     var ofGroup = byGroup[group] ?? [:]
     for (node, number) in absent { ofGroup[node, default: 0] += number }
-    return GroupRanking.Occupants(ofGroup: ofGroup, ofOthers: byGroup.filter { $0.key != group }.map(\.value))
+    return GroupRanking.Occupants(ofGroup: ofGroup, byGroup: byGroup, group: group)
   }
 
   mutating func count(_ amount: Int, on node: Identifier, group: String) {

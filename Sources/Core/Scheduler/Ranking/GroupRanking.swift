@@ -45,8 +45,9 @@ struct GroupRanking {
   /// How many allocations of the job each node has. They are taken over without a look, so a large job costs no more.
   struct Occupants {
     let ofGroup: [Identifier: Int]
-    /// One for each of the job's other groups.
-    let ofOthers: [[Identifier: Int]]
+    /// Of all the job's groups. Only the other groups' entries are read.
+    let byGroup: [String: [Identifier: Int]]
+    let group: String
   }
 
   init(
@@ -72,7 +73,10 @@ struct GroupRanking {
     ids = columns.ids
     collisions = occupants.ofGroup
     occupancy = requirement.distinctHosts == nil ? [:] : occupants.ofGroup
-    for others in occupants.ofOthers {
+    // Without a rule that looks at the other groups, a job of many would cost the square of their number.
+    let looksAtOthers: Bool =
+      requirement.distinctHosts == .job || !requirement.spreads.isEmpty || !requirement.distinctProperties.isEmpty
+    for (group, others) in looksAtOthers ? occupants.byGroup : [:] where !others.isEmpty && group != occupants.group {
       if requirement.distinctHosts == .job { occupancy.merge(others, uniquingKeysWith: +) }
       buckets.add(others, areOfGroup: false, columns)
     }
