@@ -538,7 +538,7 @@ let testTargets: [Target] = [
     "Interface/APITests",
     [
       "ACL", "API", "Async", "Codec", "Explain", "HTTP", "JWT", "Linux", "Log", "Model", "Replica", "Server", "State",
-      "TestKit", "Transport",
+      "Telemetry", "TestKit", "Transport",
     ]),
   tests(
     "Interface/AgentTests",

@@ -17,8 +17,10 @@ let metricsRoutes: [Route] = [
       guard let namespace = reading.labels["namespace"] else { return false }
       return !request.sees(namespace)
     }
-    guard isPrometheus else { return try request.json(MetricsSummary(readings)) }
-    return .text(prometheusText(readings), headers: ["Content-Type": "text/plain; version=0.0.4"])
+    if isPrometheus { return .text(prometheusText(readings), headers: ["Content-Type": "text/plain; version=0.0.4"]) }
+
+    let summary = MetricsSummary(readings)
+    return try request.json(headers: [:]) { summary.write(to: &$0) }
   }
 ]
 
@@ -48,39 +50,5 @@ extension APIContext {
     membership?.addMetrics(to: &readings)
     if let client { readings.all += await client.readMetrics(options).all }
     return readings.published(options, node: await client?.metricLabels ?? [:])
-  }
-}
-
-extension MetricsSummary {
-  /// The current gauges, and the counters and samples of the last interval.
-  fileprivate init(_ readings: [MetricReading]) {
-    self.init()
-    timestamp = "\(wallClock())"
-    let now: Int64 = Metrics.now
-    for reading in readings.sorted(by: { $0.name < $1.name }) {
-      switch reading.source {
-      case .total where reading.rate != nil:
-        counters += Self.values(of: reading, Statistics((reading.rate ?? 0) * Double(Aggregation.interval) / 1e9))
-      case .gauge(let value), .total(let value):
-        var gauge = GaugeValue()
-        (gauge.name, gauge.labels, gauge.value) = (reading.name, reading.labels, value)
-        gauges.append(gauge)
-      case .counter(let counter): counters += Self.values(of: reading, counter.lastInterval(at: now))
-      case .timer(let timer): samples += Self.values(of: reading, timer.lastInterval(at: now))
-      }
-    }
-  }
-
-  /// None for a series that was quiet.
-  private static func values(of reading: MetricReading, _ statistics: Statistics) -> [SampledValue] {
-    guard statistics.count > 0 else { return [] }
-    var value = SampledValue()
-    (value.name, value.labels, value.count, value.sum) = (
-      reading.name, reading.labels, statistics.count, statistics.sum
-    )
-    (value.min, value.max, value.mean) = (statistics.minimum, statistics.maximum, statistics.mean)
-    value.stddev = statistics.standardDeviation
-    value.rate = statistics.sum / (Double(Aggregation.interval) / 1e9)
-    return [value]
   }
 }
