@@ -27,12 +27,15 @@ extension WebSocket {
         "\(request.method) \(withoutSecrets(request.url)) failed: no descriptor or thread left; raise the limits (ulimit -n, -u)"
       )
     }
+    let isDirect: Bool = request.url.hasPrefix("http://") && DirectExchange.canDo(request, configuration)
     let socket: HTTPUpgradedSocket = try await BlockingPool.shared.run { [request] () throws(HTTPClientError) in
-      try dial(request, configuration, loop)
+      try dial(request, configuration, isDirect: isDirect, loop)
     }
     do {
       try await socket.write(handshake(request, key, configuration))
-      let early = try await readAnswer(socket, request, key)
+      // The hash of the key exposes a proxy that replays an old answer. On the direct way to an agent there is none, and a command
+      // would load GnuTLS for this alone, which takes a fifth of its processor time.
+      let early = try await readAnswer(socket, request, checking: isDirect && configuration.isForAgent ? nil : key)
       socket.unread(early)
       return WebSocket(socket: socket, side: .client, maxMessageBytes: maxMessageBytes)
     } catch {
@@ -41,10 +44,10 @@ extension WebSocket {
     }
   }
 
-  private static func dial(_ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration, _ loop: SocketLoop)
-    throws(HTTPClientError) -> HTTPUpgradedSocket
-  {
-    if request.url.hasPrefix("http://"), DirectExchange.canDo(request, configuration) {
+  private static func dial(
+    _ request: HTTPClientRequest, _ configuration: HTTPClientConfiguration, isDirect: Bool, _ loop: SocketLoop
+  ) throws(HTTPClientError) -> HTTPUpgradedSocket {
+    if isDirect {
       let descriptor: Int32 = try DirectExchange.connect(request, configuration).release()
       return HTTPUpgradedSocket(descriptor: descriptor, early: [], loop: loop) { Glibc.close(descriptor) }
     }
@@ -66,8 +69,9 @@ extension WebSocket {
   }
 
   /// Reads the server's half of the handshake. Returns what came behind it.
-  private static func readAnswer(_ socket: HTTPUpgradedSocket, _ request: HTTPClientRequest, _ key: String) async throws
-    -> [UInt8]
+  /// - Parameter key: whose hash the server must show; nil to take any.
+  private static func readAnswer(_ socket: HTTPUpgradedSocket, _ request: HTTPClientRequest, checking key: String?)
+    async throws -> [UInt8]
   {
     let what = "\(request.method) \(withoutSecrets(request.url)) failed"
     var input: [UInt8] = []
@@ -81,7 +85,8 @@ extension WebSocket {
       guard head.status == .switchingProtocols else {
         throw WebSocketRefusal(status: head.status, body: try await refusalText(socket, input))
       }
-      guard head.headers["Sec-WebSocket-Accept"] == (try WebSocketHandshake.accept(key: key)) else {
+      let expected: String? = try key.map { try WebSocketHandshake.accept(key: $0) }
+      guard let hash = head.headers["Sec-WebSocket-Accept"], expected == nil || hash == expected else {
         throw HTTPClientError(.broken, "\(what): the server's Sec-WebSocket-Accept is wrong; is a proxy in between?")
       }
       return Array(input[end...])

@@ -132,6 +132,23 @@ import Testing
     #expect(server.connectionCount == 0)
   }
 
+  @Test(arguments: [("wrong", false, false), ("wrong", true, true), (nil, true, false)] as [(String?, Bool, Bool)])
+  func onlyTheHashOfAnAgentIsNotComputed(hash: String?, isForAgent: Bool, opens: Bool) async throws {
+    try await withServer(handler: { request in
+      var response = WebSocket.upgrade(request) { _ in }
+      response.headers["Sec-WebSocket-Accept"] = hash
+      return response
+    }) { _, port in
+      var configuration = HTTPClientConfiguration()
+      configuration.isForAgent = isForAgent
+      let request = HTTPClientRequest(url: "ws://127.0.0.1:\(port)/")
+
+      let socket = try? await WebSocket.connect(request, configuration: configuration)
+      #expect((socket != nil) == opens)
+      await socket?.close()
+    }
+  }
+
   @Test func aRequestThatIsNoHandshakeIsRefusedInWords() async throws {
     try await withServer(handler: { request in WebSocket.upgrade(request) { _ in } }) { _, port in
       let plain = try await RawClient(port: port).exchange("GET / HTTP/1.1\r\nHost: h\r\n\r\n")
