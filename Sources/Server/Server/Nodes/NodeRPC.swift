@@ -170,12 +170,7 @@ struct NodeRPC: Subsystem {
     var node: Node = request.node
     (node.secretID, node.status) = (request.secretID, .ready)
     // All clients of a server that fails come at once, and have nothing new to say.
-    var timeToLive: Nanoseconds? = try await core.heartbeat(ifRegisteredAs: node)
-    // A new leader may not have applied all of its log yet.
-    if timeToLive == nil, (try? await core.confirmRead(.lease)) != nil {
-      timeToLive = try await core.heartbeat(ifRegisteredAs: node)
-    }
-    if let timeToLive {
+    if let timeToLive = try await core.heartbeat(ifRegisteredAs: node) {
       return response(timeToLive, index: reader.index, status: .ready, of: node.id)
     }
     let applied = try await core.propose { [node] state throws(ServerError) in
