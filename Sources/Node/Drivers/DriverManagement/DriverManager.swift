@@ -30,6 +30,8 @@ package actor DriverManager {
   private let log: Logger
   private let sharedFiles: SharedRunFiles = .init()
   private var fingerprints: [String: DriverFingerprint] = [:]
+  /// The limits that this host's cgroups offer, as the last probe found them.
+  private var cgroupAttributes: [String: String] = [:]
   /// What the built-in drivers were made with.
   private var basis: (host: HostIsolation, node: Identifier)?
 
@@ -132,8 +134,8 @@ package actor DriverManager {
     node.nodeResources?.devices = await devices.groups
     // The supervisor, which runs by now, has made it.
     let group = configuration.supervisorCgroup + "/task"
-    let limits = await BlockingPool.node.run { CgroupFeatures.attributes(below: group) }
-    node.attributes.merge(limits) { _, new in new }
+    if probes { cgroupAttributes = await BlockingPool.node.run { CgroupFeatures.attributes(below: group) } }
+    node.attributes.merge(cgroupAttributes) { _, new in new }
   }
 
   package func stopPlugins() async {

@@ -62,7 +62,10 @@ package struct NodeFingerprint: Sendable {
   /// The same host with its present free space. Blocks on the disk.
   package func withCurrentStorage(_ configuration: ClientConfiguration) -> NodeFingerprint {
     var current = self
-    current.storage = StorageInfo(ofDirectory: configuration.allocationDirectory)
+    // The mount table is not read again: on a host with many mounts that takes milliseconds.
+    current.storage = StorageInfo(ofDirectory: configuration.allocationDirectory, among: [])
+    current.storage?.volume = storage?.volume ?? ""
+    current.storage?.mountPoint = storage?.mountPoint ?? ""
     return current
   }
 
