@@ -1,7 +1,6 @@
 internal import Codec
 internal import HCL
 internal import HTTP
-internal import Linux
 internal import Model
 internal import Net
 
@@ -161,20 +160,9 @@ struct SettingsPlanner {
 
     let title: String = "CSI Volume: \"\(written.id)\""
     return try change(title, entry.path, from: old?.comparable(with: written), to: written.comparable(with: written)) {
-      if isPluginOfFolder { try waitForPlugin(at: plugin) }
+      // If the plugin does not come, the next request says so.
+      if isPluginOfFolder { _ = try client.waitForPlugin(written.pluginID, upTo: .minutes(1)) }
       try run(isCreation ? volumeCreate : volumeRegister, on: entry.path, ["namespace": written.namespace])
-    }
-  }
-
-  /// A plugin reports itself a moment after its task has started. If it does not, the next request says so.
-  private func waitForPlugin(at path: String) throws {
-    let attempts: Int = 60
-    for _ in 0..<attempts {
-      let plugin: CSIPlugin? = try client.optional(path)
-      if let plugin, (plugin.controllerRequired ? plugin.controllersHealthy : plugin.nodesHealthy) > 0 { return }
-
-      // A plugin takes seconds to start, so asking once a second loses little.
-      Clock.sleep(nanoseconds: Nanoseconds.seconds(1).count)
     }
   }
 

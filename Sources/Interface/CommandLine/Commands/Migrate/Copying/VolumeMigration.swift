@@ -1,6 +1,5 @@
 internal import Codec
 internal import HTTP
-internal import Linux
 internal import Model
 
 /// Dynamic host volumes and CSI volumes in a migration. They are registered where they are; no data is made or moved.
@@ -149,14 +148,7 @@ extension Migration {
   /// Whether a plugin can take volumes. Waits for one that this run has started, once.
   private func hasPlugin(_ id: String) throws -> Bool {
     if options.isDryRun, startingPlugins.contains(id) { return true }
-    let deadline: Int64 =
-      Clock.monotonicNanoseconds + (startingPlugins.remove(id) == nil ? 0 : Self.pluginTimeout.count)
-    while true {
-      let plugin: CSIPlugin? = try target.optional("/v1/plugin/csi/\(id.pathEncoded)")
-      if let plugin, (plugin.controllerRequired ? plugin.controllersHealthy : plugin.nodesHealthy) > 0 { return true }
-      guard Clock.monotonicNanoseconds < deadline else { return false }
-      Clock.sleep(nanoseconds: Nanoseconds.milliseconds(200).count)
-    }
+    return try target.waitForPlugin(id, upTo: startingPlugins.remove(id) == nil ? .zero : Self.pluginTimeout)
   }
 
   private static func registration(of given: CSIVolume) -> CSIVolume {
