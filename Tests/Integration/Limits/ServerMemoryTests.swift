@@ -12,6 +12,8 @@ import Testing
   private static let callers: Int = 16
   /// What may come on top of the memory of an empty server. One whole answer about the node, or one copy of each launch, is more.
   private static let capMB: Int = 96
+  /// The body of the reads that take one. It matches every launch.
+  private static let search: String = #"{"Prefix": "sweep", "Text": "sweep", "Context": "all"}"#
 
   @Test func everyReadAndARestartStayUnderTheCap() async throws {
     try await Scratch.with { scratch in
@@ -23,10 +25,11 @@ import Testing
       let ids: [String: String] = try await fill(server)
 
       var answered: Int = 0
-      for route in API.routes where route.methods.contains(.get) {
+      for route in API.routes where route.methods.contains(.get) || route.onlyReads {
         let id: String = route.pattern.compactMap { ids[$0] }.last ?? "fit"
         let path: String = route.pattern.map { "/" + ($0.hasPrefix(":") ? id : $0) }.joined()
-        if try await callAtOnce(path + "?diffs=true", on: server) { answered += 1 }
+        let body: String? = route.methods.contains(.get) ? nil : Self.search
+        if try await callAtOnce(path + "?diffs=true", body: body, on: server) { answered += 1 }
         try #require(try peakMB(of: server) < cap, "\(route.path)")
       }
       #expect(answered > 40, "refused callers prove nothing")
@@ -98,9 +101,9 @@ import Testing
 
   /// No caller reads its body, or leaves before all have their heads: the server has all answers under way together.
   /// - Returns: whether all succeeded.
-  private func callAtOnce(_ path: String, on server: Agent) async throws -> Bool {
+  private func callAtOnce(_ path: String, body: String? = nil, on server: Agent) async throws -> Bool {
     let responses = try await withThrowingTaskGroup(of: HTTPClientResponse.self) { group in
-      for _ in 0..<Self.callers { group.addTask { try await open(path, on: server) } }
+      for _ in 0..<Self.callers { group.addTask { try await open(path, body: body, on: server) } }
 
       var all: [HTTPClientResponse] = []
       for try await response in group { all.append(response) }
@@ -109,9 +112,11 @@ import Testing
     return responses.allSatisfy { $0.status == .ok }
   }
 
-  private func open(_ path: String, on server: Agent) async throws -> HTTPClientResponse {
+  private func open(_ path: String, body: String? = nil, on server: Agent) async throws -> HTTPClientResponse {
     try await server.scratch.http.request(
-      HTTPClientRequest(method: .get, url: server.address + path, timeout: .seconds(120)))
+      HTTPClientRequest(
+        method: body == nil ? .get : .post, url: server.address + path, body: body.map { Array($0.utf8) },
+        timeout: .seconds(120)))
   }
 
   /// The most that the process has had resident.
