@@ -186,7 +186,7 @@ extension GroupRun {
     return !isBound && member.record.failedTries.count < Self.mostTries && goal.progress?.progressDeadline != .zero
   }
 
-  /// A service's move that finds no node stops its holder all the same, as in Nomad, so that a node can be emptied in a full cluster.
+  /// A move that finds no node stops its holder all the same, as in Nomad, so that a node can be emptied in a full cluster.
   private func moveWithoutNode(_ asker: Member) {
     var member = asker
     guard let holder = member.holder else { return }
@@ -196,7 +196,8 @@ extension GroupRun {
     let waits = holder.isDraining && prepares(holder) && (mustOverlap || !member.record.failedTries.isEmpty)
     let limit = limit(of: .asksMove, for: member)
     let isPermitted = ledger.permitsTicket(for: member, limit: limit, isMove: true, mayFindNoNode: true)
-    let hasToLeave = holder.request.targetNodeID == nil && !goal.isOnEveryNode
+    // A system job's instance has no other node, so a mere restart would end it for good.
+    let hasToLeave = holder.request.targetNodeID == nil && (!goal.isOnEveryNode || holder.isDraining)
 
     if hasToLeave, isPermitted, !waits {
       markMoving(&member)
