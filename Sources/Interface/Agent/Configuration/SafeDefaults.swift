@@ -34,7 +34,7 @@ extension Settings {
     return """
       Note: with network_interface, a mapped port answers only on its assigned address and on loopback, also one that is in use.
         a public port: give it a host_network, or set bind_wildcard_default_host_network = true
-        callers that come through the default route's interface: bridge_network_allow_routing = true
+        callers that come through the default route's interface, also for other machines of that network: bridge_network_allow_routing = true
       """
   }
 

@@ -168,23 +168,23 @@ final class BridgeFirewall: Sendable {
 
   private func closings(of bridges: Set<String>, _ family: IPAddress.Family) throws -> [RuleGroup] {
     if settings.allowsRouting || bridges.isEmpty { return [] }
-    let hidden = try addressesHiddenFromUplink(family)
+    let hidden = try networkHiddenFromUplink(family)
     return bridges.sorted().map { BridgeRules.closing(bridge: $0, hiding: hidden) }
   }
 
   /// Linux takes a packet for any of its addresses on every interface, and a mapped port passes the host's firewall. Only the
   /// uplink is closed, because tunnels and the host's other bridges rightly lead to the private address.
-  private func addressesHiddenFromUplink(_ family: IPAddress.Family) throws -> [(address: IPAddress, interface: String)]
-  {
-    if settings.privateInterface.isEmpty { return [] }
+  private func networkHiddenFromUplink(_ family: IPAddress.Family) throws -> HiddenNetwork? {
+    if settings.privateInterface.isEmpty { return nil }
     let host: RouteSocket = try RouteSocket()
     guard let own = try host.link(named: settings.privateInterface), let uplink = try BuiltInBridge.uplink(host),
       uplink.index != own.index
-    else { return [] }
+    else { return nil }
 
     // Nothing arrives on these, so their addresses are meant to be reached by way of other interfaces.
-    if own.index == RouteSocket.loopbackIndex || own.kind == "dummy" { return [] }
-    return try host.addresses(family).filter { $0.link == own.index }.map { ($0.address.address, uplink.name) }
+    if own.index == RouteSocket.loopbackIndex || own.kind == "dummy" { return nil }
+    let addresses: [IPAddress] = try host.addresses(family).filter { $0.link == own.index }.map(\.address.address)
+    return HiddenNetwork(interface: own.name, addresses: addresses, uplink: uplink.name)
   }
 
   private func markings(of record: AttachmentRecord, _ family: IPAddress.Family) -> [Rule] {

@@ -21,6 +21,15 @@ struct BridgeEndpoint: Equatable, Sendable {
   }
 }
 
+/// The network of `network_interface`, on a host whose default route has another interface.
+struct HiddenNetwork {
+  let interface: String
+  /// The host's own addresses in it.
+  let addresses: [IPAddress]
+  /// The default route's interface.
+  let uplink: String
+}
+
 /// The iptables rules of the built-in bridge.
 struct BridgeRules {
   let names: ChainNames
@@ -64,16 +73,19 @@ struct BridgeRules {
   /// Drops what is routed to the bridge, except replies and connections to mapped ports.
   ///
   /// It is in the mangle table, so that no ACCEPT of another firewall comes before it. Like the shared rules, it outlasts the attachments.
-  /// - Parameter hidden: the host's addresses whose mapped ports are closed to what arrives on an interface.
-  static func closing(bridge: String, hiding hidden: [(address: IPAddress, interface: String)] = []) -> RuleGroup {
+  /// - Parameter hidden: a private network of the host, which is closed to the uplink.
+  static func closing(bridge: String, hiding hidden: HiddenNetwork? = nil) -> RuleGroup {
     let chain = Chain(.mangle, "CNI-IN-" + bridge)
-    let unmapped: [String] = ["-m", "conntrack", "!", "--ctstate", "RELATED,ESTABLISHED,DNAT", "-j", "DROP"]
-    let strays: [[String]] = hidden.map {
-      ["-i", $0.interface, "-m", "conntrack", "--ctorigdst", "\($0.address)", "-j", "DROP"]
+    var rules: [[String]] = [["-m", "conntrack", "!", "--ctstate", "RELATED,ESTABLISHED,DNAT", "-j", "DROP"]]
+    var ways: [[String]] = [["!", "-i", bridge, "-o", bridge]]
+
+    if let hidden {
+      rules += hidden.addresses.map { ["-i", hidden.uplink, "-m", "conntrack", "--ctorigdst", "\($0)", "-j", "DROP"] }
+      // The bridge needs forwarding, with which the host would also route strangers to the other nodes' private addresses.
+      ways.append(["-i", hidden.uplink, "-o", hidden.interface])
     }
     return RuleGroup(
-      chain: chain, rules: [unmapped] + strays,
-      entries: [Chain(.mangle, "FORWARD").inserting(["!", "-i", bridge, "-o", bridge, "-j", chain.name])])
+      chain: chain, rules: rules, entries: ways.map { Chain(.mangle, "FORWARD").inserting($0 + ["-j", chain.name]) })
   }
 
   /// Marks, before DNAT, what is addressed to the subnet itself from outside it. The ports of isolated attachments drop it.

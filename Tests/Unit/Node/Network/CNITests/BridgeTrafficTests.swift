@@ -136,6 +136,32 @@ import Testing
     #expect(try server.answers(host.remote, at: hidden, 9000))
   }
 
+  @Test(arguments: TestHost.Flavour.allCases) func theUplinkDoesNotLeadToAnotherNode(flavour: TestHost.Flavour) throws {
+    let host = try TestHost(flavour)
+    let neighbour = try NetworkNamespace.create()
+    let hidden = "192.168.77.2"
+    try #require(
+      try host.namespace.routeSocket().addVeth(named: "private", peer: "eth0", peerMAC: nil, in: neighbour, mtu: nil))
+    try host.shell("ip address add 192.168.77.1/24 dev private; ip link set private up")
+    try host.shell(
+      "ip address add \(hidden)/24 dev eth0; ip link set eth0 up; ip route add default via 192.168.77.1", in: neighbour)
+    try host.shell("ip route add \(hidden) via \(TestHost.address)", in: host.remote)
+    host.settings.bridge.privateInterface = "private"
+    let agent = host.agent()
+    let task = try agent.attach("task", ports: [9000], on: "192.168.77.1")
+    let server = try Server(in: neighbour)
+
+    #expect(try server.isUnreachable(from: host.remote, at: hidden, 80))
+    #expect(try server.answers(task.namespace, at: hidden, 80))
+    // A host that is the private network's gateway stays one.
+    #expect(try Server(in: host.remote).answers(neighbour, at: TestHost.remoteAddress, 80))
+    #expect(try agent.reconcile(live: ["task"]) == ReconcileReport())
+
+    host.settings.bridge.allowsRouting = true
+    #expect(try host.agent().reconcile(live: ["task"]).problems == [])
+    #expect(try server.answers(host.remote, at: hidden, 80))
+  }
+
   @Test func aHostAddressLimitsAMapping() throws {
     let host = try TestHost()
     try host.shell("ip address add 10.213.0.9/24 dev eth0")
