@@ -258,7 +258,7 @@ package final class ClientNetworks: Sendable {
     guard let network = files.network, files.needsRelay(to: host) else { return false }
     do throws(ClientError) {
       let timeout: Int = files.timeoutSeconds(host: host)
-      try dns.serve(network, timeoutSeconds: timeout, mayHoldPort: !files.servesDNS)
+      try dns.serve(network, timeoutSeconds: timeout, mayHoldPort: !files.servesDNS, localNames: files.localNames)
       return true
     } catch {
       log.warn("failed to relay DNS", ["id": network.id, "error": error.message])

@@ -13,6 +13,7 @@ package final class NetworkHook: AllocationHook {
   private let configuration: ClientConfiguration
   private var block: NetworkResource = NetworkResource()
   private var network: OwnNetwork?
+  private var localNames: [String] = []
 
   package init(_ networks: ClientNetworks, _ configuration: ClientConfiguration) {
     (self.networks, self.configuration) = (networks, configuration)
@@ -50,7 +51,30 @@ package final class NetworkHook: AllocationHook {
     await networks.detach(context.id.description)
   }
 
-  package func apply(to input: inout TaskEnvironmentInput) { network?.apply(to: &input) }
+  package func apply(to input: inout TaskEnvironmentInput) {
+    guard let network else { return }
+    network.apply(to: &input)
+    // The job's own list must not lose against one in the other spelling.
+    if input.user["no_proxy"] != nil || input.user["NO_PROXY"] != nil { return }
+    input.base = Self.exempting(localNames, fromProxyIn: input.base)
+  }
+
+  /// Adds names to `no_proxy` in the variables that a task inherits, if these name a proxy. That proxy cannot resolve the
+  /// group's names, and must not see the requests for them.
+  static func exempting(_ names: [String], fromProxyIn inherited: [String: String]) -> [String: String] {
+    let hasProxy: Bool = ["http_proxy", "https_proxy", "all_proxy"].contains {
+      inherited[$0]?.isEmpty == false || inherited[$0.uppercased()]?.isEmpty == false
+    }
+    guard hasProxy, !names.isEmpty else { return inherited }
+
+    // Programs differ in the spelling that they prefer, so a new one must begin with the other's entries.
+    var variables: [String: String] = inherited
+    for (key, other) in [("no_proxy", "NO_PROXY"), ("NO_PROXY", "no_proxy")] {
+      let entries: String = inherited[key] ?? inherited[other] ?? ""
+      variables[key] = entries == "*" ? entries : ((entries.isEmpty ? [] : [entries]) + names).joined(separator: ",")
+    }
+    return variables
+  }
 
   package func apply(to update: inout AllocationClientUpdate) {
     guard var status = network?.status else { return }
@@ -60,6 +84,7 @@ package final class NetworkHook: AllocationHook {
 
   private func interpolateBlock(in context: isolated any HookContext) throws(ClientError) {
     if context.plan.group.networks.isEmpty { return }
+    localNames = context.plan.group.localNames.keys.sorted()
     block = try context.planner(configuration).network(
       context.groupEnvironment.interpolation)
   }

@@ -1,6 +1,7 @@
 internal import Async
 internal import DNS
 internal import Locks
+internal import Net
 
 /// Decides what a DNS query is answered with: from the catalog, by another name server, or with a refusal.
 final class DNSResponder: Sendable {
@@ -24,6 +25,8 @@ final class DNSResponder: Sendable {
 
   private let catalog: DNSCatalog?
   let isOnHost: Bool
+  /// See `DNSListening.localNames`.
+  private let localNames: [String: String]
   /// How long the askers wait; nil if that is not known.
   let timeoutSeconds: Mutex<Int?> = .init(nil)
   /// Nil without a network policy.
@@ -32,8 +35,9 @@ final class DNSResponder: Sendable {
   /// - Parameters:
   ///   - catalog: nil passes the domain `consul` on like any other.
   ///   - isOnHost: whether the askers have the host's network. Their other names are refused.
-  init(catalog: DNSCatalog?, isOnHost: Bool) {
+  init(catalog: DNSCatalog?, isOnHost: Bool, localNames: [String: String] = [:]) {
     self.catalog = catalog
+    self.localNames = localNames
     self.isOnHost = isOnHost
   }
 
@@ -47,6 +51,7 @@ final class DNSResponder: Sendable {
       return .ready(header.response(.formatError).encoded())
     }
     guard query.opcode == 0 else { return .ready(query.response(.notImplemented).encoded()) }
+    if let response = localResponse(to: query) { return .ready(response.encoded()) }
     guard let catalog, let name = CatalogName(query.questions[0].name) else {
       guard forwards else { return .ready(query.response(.refused).encoded()) }
       guard permits(query.questions[0].name) else { return .ready(query.response(.nameError).encoded()) }
@@ -69,6 +74,19 @@ final class DNSResponder: Sendable {
       return error.wait == nil
         ? reply(nil) : .later { [self] in await reply(awaitedResponse(to: query, for: name, in: catalog)).response }
     }
+  }
+
+  /// Nil unless the query is about one of the `localNames`. They have only an IPv4 address.
+  private func localResponse(to query: DNSMessage) -> DNSMessage? {
+    let question: DNSQuestion = query.questions[0]
+    guard question.name.labels.count == 1, question.recordClass == DNSQuestion.internet,
+      let address = localNames[question.name.words[0]].flatMap({ IPAddress($0) })
+    else { return nil }
+
+    var response: DNSMessage = query.response(.noError)
+    response.flags.formUnion([.authoritative, .recursionAvailable])
+    if [.a, .any].contains(question.type) { response.answers = [DNSRecord(question.name, .address(address.bytes))] }
+    return response
   }
 
   /// Nil if the servers do not answer in time.

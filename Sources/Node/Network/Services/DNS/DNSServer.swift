@@ -127,17 +127,19 @@ package final class DNSServer: Sendable {
   /// - Parameters:
   ///   - timeoutSeconds: how long the task waits for an answer.
   ///   - mayHoldPort: whether it may take port 53 itself on a kernel without nftables.
-  package func serve(_ network: OwnNetwork, timeoutSeconds: Int, mayHoldPort: Bool)
+  ///   - localNames: the addresses of the names that only this namespace knows.
+  package func serve(_ network: OwnNetwork, timeoutSeconds: Int, mayHoldPort: Bool, localNames: [String: String])
     throws(ClientError)
   {
     let place: String = String((try? FileStatus.of(network.namespacePath).inode) ?? 0)
     defer { limitTimeout(of: network.id, to: timeoutSeconds) }
     if keep(network.id, at: place) { return }
     do {
-      let sockets: DNSListening = try NetworkNamespace(path: network.namespacePath).run { () throws(SystemError) in
+      var sockets: DNSListening = try NetworkNamespace(path: network.namespacePath).run { () throws(SystemError) in
         let port: Int = try Self.portInNamespace(mayHoldPort: mayHoldPort)
         return try DNSListening(address: Self.address, port: port, place: place)
       }
+      sockets.localNames = localNames
       try add(sockets, as: network.id)
     } catch {
       // Another task of the allocation has been faster.
@@ -207,7 +209,7 @@ package final class DNSServer: Sendable {
     defer { changes.notify() }
     try state.withLock { state throws(SystemError) in
       guard state.listeners[id] == nil else { return }
-      let responder = DNSResponder(catalog: state.catalog, isOnHost: id == Self.host)
+      let responder = DNSResponder(catalog: state.catalog, isOnHost: id == Self.host, localNames: sockets.localNames)
       var sockets: DNSListening = sockets
       sockets.gating = state.gatings[id] ?? sockets.gating
       responder.gate.withLock { [gate = sockets.gating?.gate] in $0 = gate }

@@ -23,6 +23,8 @@ struct StandbyMessage: Record {
   var path: String = ""
   /// How long its tasks wait for an answer.
   var timeoutSeconds: Int?
+  /// See `DNSListening.localNames`.
+  var localNames: [String: String] = [:]
 
   mutating func visit<V: FieldVisitor>(_ v: inout V) {
     v.field(1, "Kind", &kind)
@@ -31,6 +33,7 @@ struct StandbyMessage: Record {
     // 4 is retired.
     v.field(5, "Path", &path)
     v.field(6, "TimeoutSeconds", &timeoutSeconds)
+    v.field(7, "LocalNames", &localNames)
   }
 }
 
@@ -49,6 +52,8 @@ struct DNSListening: Sendable {
   var gating: DNSGating?
   /// The shortest time that one of its tasks waits for an answer.
   var timeoutSeconds: Int?
+  /// The group's names in `/etc/hosts` with their addresses, for programs that ask only DNS, such as nginx's `resolver`.
+  var localNames: [String: String] = [:]
 }
 
 /// The network policy of a listener.
@@ -103,7 +108,8 @@ struct DNSHandover: Sendable {
     case (.listener, 2), (.listener, 3):
       listeners[message.id] = DNSListening(
         place: message.place, datagrams: DNSSocket(adopting: numbers[0]),
-        connections: DNSSocket(adopting: numbers[1]), timeoutSeconds: message.timeoutSeconds)
+        connections: DNSSocket(adopting: numbers[1]), timeoutSeconds: message.timeoutSeconds,
+        localNames: message.localNames)
       guard numbers.count == 3 else { break }
       // Settings that cannot be read allow nothing.
       let settings: EgressSettings? = OpenFile(FileDescriptor(adopting: numbers[2])).record(EgressSettings.self)
@@ -144,7 +150,7 @@ struct DNSHandover: Sendable {
         .listener,
         StandbyMessage(
           id: id, place: listener.place, path: listener.gating?.path ?? "",
-          timeoutSeconds: listener.timeoutSeconds),
+          timeoutSeconds: listener.timeoutSeconds, localNames: listener.localNames),
         [listener.datagrams.number, listener.connections.number] + files.map { $0.descriptor.number }, over: socket)
       known.listeners[id] = listener
       // The peer has made a new gate.

@@ -24,6 +24,17 @@ import Testing
     #expect(try ResolverFiles().resolver(host: stub, relay: nil, upstream: []) == nil)
   }
 
+  @Test func localNamesBypassAnInheritedProxy() {
+    func added(to inherited: [String: String]) -> [String?] {
+      let variables = NetworkHook.exempting(["cache", "db"], fromProxyIn: inherited)
+      return [variables["no_proxy"], variables["NO_PROXY"]]
+    }
+    #expect(added(to: ["http_proxy": "p:3128"]) == ["cache,db", "cache,db"])
+    #expect(added(to: ["HTTPS_PROXY": "p:3128", "NO_PROXY": ".a"]) == [".a,cache,db", ".a,cache,db"])
+    #expect(added(to: ["http_proxy": "p:3128", "no_proxy": "*"]) == ["*", "*"])
+    #expect(added(to: ["no_proxy": ".a"]) == [".a", nil])
+  }
+
   @Test func localNamesGiveWayToTheJobsOwnEntries() throws {
     var files = onBridge
     files.localNames = ["db": "127.77.0.1", "app": "127.0.0.1", "cache": "127.0.0.1"]
