@@ -122,11 +122,10 @@ public enum JoinCommands {
       }
       var file = MachineFile(
         dataDirectory: machine.dataDirectory, region: fields.region, enforcesACLs: fields.enforcesACLs)
-      let address = try address(flags, machine)
+      file.address = try address(flags, machine) ?? token.ownAddress
       try machine.prepareDataDirectory()
       if let invitation = fields.invitation {
         let enrolment = ServerEnrolment(token: token, invitation: invitation)
-        file.address = address ?? enrolment.ownAddress
         file.server = invitation
         try enrol(machine, by: enrolment)
       } else {

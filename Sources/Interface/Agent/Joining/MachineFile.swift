@@ -4,7 +4,7 @@ internal import ClusterTrust
 struct MachineFile {
   var dataDirectory: String
   var region: String = "global"
-  /// What other servers are told; nil leaves that to the agent.
+  /// What other machines are told; nil leaves that to the agent.
   var address: String?
   var nodePool: String = "default"
   var enforcesACLs: Bool = false

@@ -18,16 +18,6 @@ struct ServerEnrolment: Sendable {
 
   private var issuerAddress: String { token.fields.servers.first ?? "" }
 
-  /// This machine's address on the network that leads to the issuer. Nil if the agent advertises that by default, or
-  /// the token has a DNS name.
-  var ownAddress: String? {
-    guard let place = HostPort(issuerAddress, defaultPort: 0),
-      let socket = try? SocketAddress(host: place.host, port: place.port)?.startDial(.datagram)
-    else { return nil }
-    let own = try? SocketAddress(boundTo: socket.number).host
-    return own == OwnAddress.outgoing ? nil : own
-  }
-
   /// Trades the token for the cluster's keys. Blocks, so it is for a command's main thread.
   /// - Parameter onWait: told once why the issuer does not answer yet.
   func run(onWait: @escaping @Sendable (String) -> Void) throws -> Enrolment.Answer {
@@ -102,5 +92,17 @@ struct ServerEnrolment: Sendable {
         await sleep(for: .seconds(1))
       }
     }
+  }
+}
+
+extension JoinToken {
+  /// This machine's address on the network that leads to the issuer. Nil if the agent advertises that by default, or
+  /// the token has a DNS name.
+  var ownAddress: String? {
+    guard let place = HostPort(fields.servers.first ?? "", defaultPort: 0),
+      let socket = try? SocketAddress(host: place.host, port: place.port)?.startDial(.datagram)
+    else { return nil }
+    let own = try? SocketAddress(boundTo: socket.number).host
+    return own == OwnAddress.outgoing ? nil : own
   }
 }
