@@ -242,6 +242,7 @@ struct Settings {
       result.dynamicHostVolumes[keyPath: setting] = "\(configuration.dataDir)/\(name)"
     }
     result.networks = section.networks
+    result.networks.advertisedHost = HostPort(configuration.advertise.rpc, defaultPort: 0)?.host ?? ""
     if !configuration.addresses.dns.isEmpty { result.dnsAddress = configuration.addresses.dns }
     result.dnsPort = configuration.ports.dns.map { max($0, 0) } ?? (configuration.addresses.dns.isEmpty ? nil : 8600)
     result.agentPorts = [Int(httpPort), configuration.ports.rpc, configuration.ports.serf, result.dnsPort ?? 0]

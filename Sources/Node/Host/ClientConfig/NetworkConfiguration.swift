@@ -29,6 +29,8 @@ public struct NetworkConfiguration: Sendable, Equatable {
   public var mapsContainerPortsLikeGroups: Bool = false
   /// `preferred_address_family`: `ipv4`, `ipv6`, or empty for `ipv4`.
   public var preferredFamily: String = ""
+  /// The host of `advertise.rpc`, at which the cluster's other machines reach this one; empty if it is not set.
+  public var advertisedHost: String = ""
   /// Where the agent itself listens.
   public var agentListeners: [HostPort] = []
 
@@ -72,5 +74,21 @@ public struct NetworkConfiguration: Sendable, Equatable {
     if !pluginPath.isEmpty { settings.pluginPath = pluginPath.split(separator: ":").map(String.init) }
     if !configDirectory.isEmpty { settings.configDirectory = configDirectory }
     return settings
+  }
+}
+
+extension ClientConfiguration {
+  /// Whether a group's mapped ports answer on every address of the host. Who names an interface means to keep them off the
+  /// others, and a mapped port passes the host's firewall.
+  package var mapsGroupPortsEverywhere: Bool {
+    (networks.mapsEveryAddress ?? networkInterface.isEmpty) && hostNetworks.isEmpty
+  }
+
+  /// Where other nodes best reach a mapped port; nil for its assigned address. That one is the default route's, which a
+  /// firewall often closes where the cluster has a private network.
+  package var clusterAddress: String? {
+    guard mapsGroupPortsEverywhere, networkInterface.isEmpty else { return nil }
+    // The bridge has no IPv6 by default.
+    return IPAddress(networks.advertisedHost).flatMap { $0.isIPv6 ? nil : $0.description }
   }
 }

@@ -121,8 +121,7 @@ package struct AttachmentPlanner {
       // A development agent of Nomad has its ports on 127.0.0.1.
       return configuration.isDevelopment && isFirst ? addressAndLoopback(of: port, address) : [address]
     }
-    // Who names an interface means to keep the ports off the others, and a mapped port passes the host's firewall.
-    guard networks.mapsEveryAddress ?? configuration.networkInterface.isEmpty, configuration.hostNetworks.isEmpty else {
+    guard configuration.mapsGroupPortsEverywhere else {
       return isFirst ? addressAndLoopback(of: port, address) : [address]
     }
     // A bridge without IPv6 is reached by a relay, which listens only on addresses that are named.

@@ -86,6 +86,8 @@ package struct ServicePlanner {
   let interpolations: [String: Interpolation]
   /// The namespaces that are set up, by task; the allocation's under the empty name.
   package var networks: [String: OwnNetwork] = [:]
+  /// Where the proxies of private services are listed; nil for the address of their port.
+  var clusterAddress: String?
 
   package init(
     plan: AllocationPlan, nodeAddress: String, interpolations: [String: Interpolation],

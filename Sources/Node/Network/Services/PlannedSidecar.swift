@@ -30,7 +30,8 @@ extension ServicePlanner {
     let mode = parent.source.addressMode
     let isDirect = mode.hasPrefix("alloc")
     service.portLabel = String(isDirect ? port.containerPort : port.hostPort)
-    (service.addressMode, service.address) = isDirect ? (mode, "") : ("auto", port.hostIP)
+    let host: String = (parent.source.isPrivate ? clusterAddress : nil) ?? port.hostIP
+    (service.addressMode, service.address) = isDirect ? (mode, "") : ("auto", host)
     if !block.disableDefaultTCPCheck {
       var check = ServiceCheck()
       (check.name, check.type) = ("Connect Sidecar Listening", "tcp")

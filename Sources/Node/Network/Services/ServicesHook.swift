@@ -47,8 +47,14 @@ package final class ServicesHook: AllocationHook {
 
   private let probe: ServiceProbe
   private let consul: NodeConsul
+  private let clusterAddress: String?
 
-  package init(probe: ServiceProbe, consul: NodeConsul) { (self.probe, self.consul) = (probe, consul) }
+  /// - Parameter clusterAddress: see `ClientConfiguration.clusterAddress`.
+  package init(probe: ServiceProbe, consul: NodeConsul, clusterAddress: String?) {
+    self.probe = probe
+    self.consul = consul
+    self.clusterAddress = clusterAddress
+  }
 
   package var checksPass: Bool { checks.isPassing && missingAddresses.isEmpty }
 
@@ -88,9 +94,12 @@ package final class ServicesHook: AllocationHook {
         context.environment(of: $0, templates: true).interpolation
       }
     }
-    let planner = ServicePlanner(
+    var planner = ServicePlanner(
       plan: plan, nodeAddress: context.nodeValues["attr.unique.network.ip-address"] ?? "",
       interpolations: interpolations, networks: context.ownNetworks)
+    // An advertised address that the host lacks is a NAT's, which need not pass the proxies' ports.
+    let hostAddresses = context.nodeValues["attr." + NetworkAttribute.addresses]?.split(separator: ",") ?? []
+    planner.clusterAddress = hostAddresses.map(String.init).first { $0 == clusterAddress }
     services = planner.services.flatMap {
       isExternal($0, in: context) ? [guarded($0, in: context)] : planner.withMeshEndpoint($0)
     }

@@ -10,7 +10,8 @@ package import Workload
 extension NodeFeatures {
   /// The hooks of one allocation. Each is given what it needs of the node, and the hooks that it calls.
   package nonisolated func hooks(_ configuration: ClientConfiguration) -> HookOrder {
-    let services: ServicesHook = ServicesHook(probe: probe, consul: consul)
+    let services: ServicesHook = ServicesHook(
+      probe: probe, consul: consul, clusterAddress: configuration.clusterAddress)
     let consulServices: ConsulServicesHook = ConsulServicesHook(consul, probe: probe, planner: services) {
       $1.registrations(of: $0)
     }

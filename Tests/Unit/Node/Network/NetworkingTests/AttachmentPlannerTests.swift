@@ -66,6 +66,31 @@ import Testing
     #expect(tcpPorts(try groupRequest(planner { $0 = named })) == ["*:20001>80", "*:20002>20002"])
   }
 
+  @Test func theAdvertisedAddressCountsOnlyWherePortsAnswerOnIt() throws {
+    var configuration = try planner { $0.networks.advertisedHost = "192.168.77.1" }.configuration
+    #expect(configuration.clusterAddress == "192.168.77.1")
+
+    configuration.networkInterface = "eth2"
+    #expect(configuration.clusterAddress == nil)
+    #expect(try planner { $0.networks.advertisedHost = "node.example.com" }.configuration.clusterAddress == nil)
+  }
+
+  @Test(arguments: [true, false]) func onlyAPrivateServicesProxyIsListedAtTheClusterAddress(isPrivate: Bool) throws {
+    var sidecar = ConsulSidecarService()
+    sidecar.port = "admin"
+    var service = Service()
+    service.name = "db"
+    service.portLabel = "5432"
+    service.isPrivate = isPrivate
+    service.connect = ConsulConnect()
+    service.connect?.sidecarService = sidecar
+
+    var services = ServicePlanner(plan: try planner().plan, nodeAddress: "10.1.1.1", interpolations: [:])
+    services.clusterAddress = "192.168.77.1"
+    let proxy = try #require(services.withMeshEndpoint(services.planned(service, of: nil)).last).offered
+    #expect(proxy.address == (isPrivate ? "192.168.77.1" : "10.1.1.1") && proxy.port == 20_002)
+  }
+
   @Test func anAddressHasChangedOnlyWhenItsHostNetworkHasAnother() throws {
     var service = Service()
     service.portLabel = "http"
