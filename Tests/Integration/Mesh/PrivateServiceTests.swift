@@ -36,23 +36,29 @@ struct PrivateServiceTests {
     }
   }
 
+  /// Starts a server, the client "far" on the remote machine, and the client that it returns.
+  private func startTwoNodes(on host: NetworkHost, _ scratch: Scratch) async throws -> Agent {
+    try await host.output("ip route add default via \(NetworkHost.address)", on: .remote)
+    var here = Agent.Host()
+    here.ip = host.managementAddress
+    here.namespace = host.namespace
+    var there = Agent.Host()
+    there.ip = NetworkHost.remoteAddress
+    there.namespace = host.remoteNamespace
+
+    let leader = try Agent(
+      scratch, .server, label: "server", serverSettings: "mesh { default_intention = \"allow\" }", on: here)
+    try await leader.start()
+    let agent = try host.agent(.clientOf([leader]))
+    try await agent.start()
+    try Agent(scratch, .clientOf([leader]), label: "far", ownCgroup: true, on: there).launch()
+    return agent
+  }
+
   @Test func onlyTheGroupsThatUseAServiceReachIt() async throws {
     try await Scratch.with { scratch in
       let host = try await NetworkHost(scratch)
-      try await host.output("ip route add default via \(NetworkHost.address)", on: .remote)
-      var here = Agent.Host()
-      here.ip = host.managementAddress
-      here.namespace = host.namespace
-      var there = Agent.Host()
-      there.ip = NetworkHost.remoteAddress
-      there.namespace = host.remoteNamespace
-
-      let leader = try Agent(
-        scratch, .server, label: "server", serverSettings: "mesh { default_intention = \"allow\" }", on: here)
-      try await leader.start()
-      let agent = try host.agent(.clientOf([leader]))
-      try await agent.start()
-      try Agent(scratch, .clientOf([leader]), label: "far", ownCgroup: true, on: there).launch()
+      let agent = try await startTwoNodes(on: host, scratch)
       let near = placed(on: agent.label)
 
       // All have the same port, the caller too. The `db` of another namespace is not the one that `web` uses.
@@ -82,6 +88,11 @@ struct PrivateServiceTests {
       #expect(try await agent.fetch("http://\(address):8000/", inside: web, task: "web") == nil)
       #expect(try await host.fetch("http://\(address):8000/") == nil)
 
+      // Programs that read no hosts file find the name too.
+      let lookUp = try await agent.succeeds(
+        "alloc", "exec", "-i=false", "-task", "web", web.id, "/bin/busybox", "nslookup", "db.")
+      #expect(lookUp.contains("127.77.0.2"))
+
       // What `job inspect` prints is the same job.
       let inspected = try scratch.write("web.json", try await agent.succeeds("job", "inspect", "web"))
       try await agent.succeeds("job", "run", "-detach", "-json", inspected)
@@ -93,6 +104,28 @@ struct PrivateServiceTests {
       try await waitForAnswer(nil, from: "db", in: "web", agent)
       try await agent.succeeds("job", "revert", "-detach", "web", "0")
       try await waitForAnswer("db", from: "db", in: "web", agent)
+    }
+  }
+
+  @Test func aConnectionToALostNodeIsReset() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      let agent = try await startTwoNodes(on: host, scratch)
+      let service = "service {\nname = \"db\"\nport = 8000\nprivate = true\n}\n"
+      let greeter = "exec /bin/busybox nc -ll -p 8000 -e /bin/sh -c 'echo hello; exec sleep 3600'"
+      try await agent.submit("db", shellJob("db", script: greeter, group: service + placed(on: "far")))
+
+      // It waits as start scripts do, and then for an answer that never comes.
+      let script = "until (: </dev/tcp/db/8000) 2>/dev/null; do sleep 1; done; cat </dev/tcp/db/8000 2>&1; sleep 3600"
+      let group = "uses = [\"db\"]\n" + placed(on: agent.label)
+      try await agent.submit("web", shellJob("web", script: "exec bash -c '\(script)'", group: group))
+      let web = try await agent.allocation(of: "web", being: "running")
+      try await until("it is greeted") { (try? await agent.log(web, "web")) == "hello\n" }
+
+      try await host.output("ip address flush to \(NetworkHost.remoteAddress)/32", on: .remote)
+      try await until("it sees an error", orSay: { await agent.proxyLogs() }) {
+        (try? await agent.log(web, "web"))?.contains("Connection reset by peer") == true
+      }
     }
   }
 

@@ -32,12 +32,15 @@ final class ProxyServer {
   func apply(_ configuration: ProxyConfiguration) throws(ProxyError) {
     let entrances: [ListenAddress: Entrance] = try table.apply(configuration)
     (handshakeNanoseconds, isLeaving) = (configuration.handshakeTimeout.count, configuration.isLeaving)
-    for connection in connections.values { connection.reauthorize() }
+    for connection in connections.values {
+      connection.reauthorize()
+      connection.followInstance()
+    }
     countsChanged()
     if isDraining { return }
     for place in listeners.keys where entrances[place] == nil { listeners.removeValue(forKey: place)?.stop() }
     var problems: [String] = []
-    for (place, entrance) in entrances {
+    for (place, entrance) in entrances where listeners[place] != nil || !entrance.awaitsInstance {
       do throws(SystemError) { try listen(at: place, for: entrance) } catch { problems.append("\(error)") }
     }
     if !problems.isEmpty { throw ProxyError(problems.sorted().joined(separator: "; ")) }

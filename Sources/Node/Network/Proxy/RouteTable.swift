@@ -67,6 +67,7 @@ struct RouteTable {
       route.transport = .mesh(
         serverName: route.credentials?.identity?.serverName(of: upstream.service, in: upstream.datacenter) ?? "")
       (route.connectNanoseconds, route.maxConnections) = (upstream.connectTimeout.count, upstream.maxConnections)
+      route.opensWithInstance = upstream.opensWithInstance
       entrances[upstream.place] = .upstream(route, servesTLS: upstream.servesTLS)
     }
     for exposure in configuration.exposed {

@@ -140,6 +140,8 @@ public struct ProxyUpstream: Record {
   public var maxConnections: Int = 0
   /// The service whose certificate the proxy shows to this one; empty for its own.
   public var caller: String = ""
+  /// Whether connections are refused until the service has had an instance. Start scripts take an open port for a ready service.
+  public var opensWithInstance: Bool = false
 
   /// Every field at its default.
   public init() {}
@@ -156,6 +158,7 @@ public struct ProxyUpstream: Record {
     v.field(8, "ServesTLS", &servesTLS)
     v.field(9, "MaxConnections", &maxConnections)
     v.field(225, "Caller", &caller, .omitEmpty)
+    v.field(227, "OpensWithInstance", &opensWithInstance, .omitEmpty)
   }
 }
 

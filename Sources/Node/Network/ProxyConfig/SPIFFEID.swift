@@ -25,7 +25,13 @@ public struct SPIFFEID: Equatable, Sendable {
   /// The name that a caller with this identity sends (SNI) to reach a service, in Consul's form.
   /// - Parameter datacenter: empty for the caller's own.
   public func serverName(of service: String, in datacenter: String) -> String {
-    "\(service).\(namespace).\(datacenter.isEmpty ? self.datacenter : datacenter).internal.\(trustDomain)"
+    Self.asHostName(
+      "\(service).\(namespace).\(datacenter.isEmpty ? self.datacenter : datacenter).internal.\(trustDomain)")
+  }
+
+  /// A name as SNI can carry it. Namespaces and regions may have underscores, for which GnuTLS ends the handshake.
+  public static func asHostName(_ name: String) -> String {
+    String(decoding: name.utf8.map { $0 == UInt8(ascii: "_") ? UInt8(ascii: "-") : $0 }, as: UTF8.self)
   }
 
   private static func unescaped(_ part: ArraySlice<UInt8>) -> String? {

@@ -100,6 +100,7 @@ struct ProxyPlan: Sendable, Equatable {
       var upstream = ProxyUpstream()
       (upstream.service, upstream.datacenter) = (text(given.destinationName), text(given.datacenter))
       if service.isPrivate { upstream.caller = PrivateName(parsing: upstream.service)?.caller ?? "" }
+      upstream.opensWithInstance = !upstream.caller.isEmpty
       let host: String = given.localBindAddress.isEmpty ? Self.loopback : Self.numeric(text(given.localBindAddress))
       (upstream.address, upstream.socketPath) = (
         MeshAddress(host, given.localBindPort), text(given.localBindSocketPath)

@@ -137,6 +137,11 @@ extension Connection {
   private func giveUp() {
     route?.counts.value.failures += 1
     proxy.reportFailure(of: self, dial.problem)
+    if front.session == nil {
+      // To a caller that only sends, an orderly end would say that its bytes have arrived.
+      front.resetUnlessFinished()
+      return close()
+    }
     part(with: front.session?.isConfirmed == true ? [Confirmation.unreachable.rawValue] : [])
   }
 }

@@ -28,8 +28,12 @@ final class Connection: DeadlineHandler {
   /// What the caller has sent before there was a connection to pass it on.
   private var early: [UInt8] = []
   private var isCounted: Bool = false
+  /// The instance that `back` leads to, while it relays.
+  private var instance: MeshAddress?
+  private var isInstanceListed: Bool = true
 
   private static let partingNanoseconds: Int64 = 2_000_000_000
+  private static let watchingNanoseconds: Int64 = 2_000_000_000
 
   init(_ front: Stream, from peer: SocketAddress, _ proxy: ProxyServer) {
     (self.front, self.peer, self.proxy) = (front, peer, proxy)
@@ -73,7 +77,7 @@ final class Connection: DeadlineHandler {
   /// A service's name may have dots, so the longest that fits is meant.
   private static func route(named serverName: String, among routes: [Route]) -> Route? {
     let name: String = serverName.lowercased() + "."
-    return routes.filter { name.utf8.starts(with: ($0.service.lowercased() + ".").utf8) }
+    return routes.filter { name.utf8.starts(with: SPIFFEID.asHostName($0.service.lowercased() + ".").utf8) }
       .max { $0.service.utf8.count < $1.service.utf8.count }
   }
 
@@ -135,7 +139,10 @@ final class Connection: DeadlineHandler {
   /// - Parameter answer: what the service has sent already.
   func beginRelaying(with answer: UnsafeRawBufferPointer) {
     guard let route, let back else { return }
+    instance = dial.target
     (phase, dial, isCounted) = (.relaying, Dial(), true)
+    front.resetUnlessFinished()
+    back.resetUnlessFinished()
     proxy.loop.setDeadline(nil, for: self)
     route.counts.value.connections += 1
     route.counts.value.active += 1
@@ -185,8 +192,10 @@ final class Connection: DeadlineHandler {
     case .dialing: isWatched = front.watch(reading: false) && back?.watch(reading: true) != false
     case .relaying:
       guard let back else { return close() }
-      if front.hasEnded { back.finish() }
-      if back.hasEnded { front.finish() }
+      // An orderly end would make half an answer look whole, so a failure is passed on as one, after the bytes before it.
+      if front.isCutOff && !back.isCongested || back.isCutOff && !front.isCongested { return close() }
+      if front.hasEnded, !front.isCutOff { back.finish() }
+      if back.hasEnded, !back.isCutOff { front.finish() }
       if front.isShut, back.isShut { return close() }
       isWatched =
         front.watch(reading: !back.isCongested && !back.isShut)
@@ -204,6 +213,7 @@ final class Connection: DeadlineHandler {
     case .greeting where front.hasReceived:
       refuse(Refusal(filter == nil ? .handshake : .path, "it took longer than handshake_timeout_ms"))
     case .dialing: dialDeadlinePassed()
+    case .relaying: closeIfInstanceIsSilent()
     default: close()
     }
     settle()
@@ -215,6 +225,26 @@ final class Connection: DeadlineHandler {
   func reauthorize() {
     guard phase == .dialing || phase == .relaying, let caller, let refusal = route?.refusal(of: caller) else { return }
     proxy.report(refusal, of: self)
+    close()
+  }
+
+  /// Watches an instance that has left the list. It may be draining, and then goes on. But if its node is lost, the caller would
+  /// wait in vain: the proxy's end of its socket answers all its keep-alives.
+  func followInstance() {
+    guard phase == .relaying, let route, route.direction == .upstream, let instance else { return }
+    let isListed: Bool = route.balancer.instances.contains(instance)
+    if isListed == isInstanceListed { return }
+
+    isInstanceListed = isListed
+    back?.probeOften(!isListed)
+    proxy.loop.setDeadline(isListed ? nil : proxy.loop.now, for: self)
+  }
+
+  private func closeIfInstanceIsSilent() {
+    guard back?.isPeerSilent == true else {
+      return proxy.loop.setDeadline(proxy.loop.time(in: Self.watchingNanoseconds), for: self)
+    }
+    proxy.reportFailure(of: self, "\(instance?.text ?? ""): it is no longer listed, and its machine is silent")
     close()
   }
 

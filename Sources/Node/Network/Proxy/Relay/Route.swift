@@ -27,6 +27,8 @@ final class Route {
   /// What the proxy shows in the mesh on this route; nil for an exposed path.
   var credentials: Credentials?
   var intentions: MeshIntentions = MeshIntentions()
+  /// See `ProxyUpstream.opensWithInstance`.
+  var opensWithInstance: Bool = false
   var connectNanoseconds: Int64 = 5_000_000_000
   /// 0 for any number.
   var maxConnections: Int = 0
@@ -65,4 +67,10 @@ enum Entrance {
   case upstream(Route, servesTLS: Bool)
   case exposed(Route, paths: [String], isHTTP2: Bool)
   case metrics
+
+  /// Whether a listener that is not open yet stays closed.
+  var awaitsInstance: Bool {
+    guard case .upstream(let route, _) = self else { return false }
+    return route.opensWithInstance && route.balancer.instances.isEmpty
+  }
 }

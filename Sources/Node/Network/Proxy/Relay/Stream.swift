@@ -34,9 +34,19 @@ final class Stream: EventHandler {
   private var taken: Int = 0
   private var isFinishing: Bool = false
   private var isClosed: Bool = false
+  /// The kernel or TLS has reported an error.
+  private var hasFailed: Bool = false
+  private var resetsUnlessFinished: Bool = false
 
   /// While it is, nothing is read for this stream: that is the back-pressure.
   var isCongested: Bool { !backlog.isEmpty }
+
+  /// Whether it has ended without the peer saying so, and may lack the rest of what the peer meant to send.
+  var isCutOff: Bool {
+    guard let session else { return hasEnded && hasFailed }
+    // Serai's proxy always sends TLS's closing alert. Many other programs just close their socket.
+    return hasEnded && !session.hasEnded && (hasFailed || session.isConfirmed)
+  }
 
   init(adopting number: Int32, isConnecting: Bool = false, _ loop: EventLoop, _ context: SessionContext) {
     (self.number, self.isConnecting, self.loop, self.context) = (number, isConnecting, loop, context)
@@ -66,8 +76,38 @@ final class Stream: EventHandler {
     // A Unix socket has none of these.
     _ = serai_net_no_delay(number)
     _ = serai_net_set_option(number, SOL_SOCKET, SO_KEEPALIVE, 1)
-    _ = serai_net_set_option(number, Int32(IPPROTO_TCP), TCP_KEEPIDLE, 60)
-    _ = serai_net_set_option(number, Int32(IPPROTO_TCP), TCP_KEEPINTVL, 15)
+    probe(number, afterSeconds: 60, everySeconds: 15)
+  }
+
+  private static func probe(_ number: Int32, afterSeconds: Int32, everySeconds: Int32) {
+    _ = serai_net_set_option(number, Int32(IPPROTO_TCP), TCP_KEEPINTVL, everySeconds)
+    _ = serai_net_set_option(number, Int32(IPPROTO_TCP), TCP_KEEPIDLE, afterSeconds)
+  }
+
+  /// Sends keep-alives often enough for `isPeerSilent`, or as usual again.
+  func probeOften(_ isOften: Bool) {
+    if isOften { Self.probe(number, afterSeconds: 3, everySeconds: 3) } else { Self.tune(number) }
+  }
+
+  /// Whether the peer's machine has acknowledged nothing for ten seconds, although it was asked again. TCP_USER_TIMEOUT would
+  /// also hit a peer that only reads slowly.
+  var isPeerSilent: Bool {
+    var state = tcp_info()
+    var size = socklen_t(MemoryLayout<tcp_info>.size)
+    guard getsockopt(number, Int32(IPPROTO_TCP), TCP_INFO, &state, &size) == 0 else { return false }
+    return state.tcpi_last_ack_recv >= 10_000 && max(state.tcpi_retransmits, state.tcpi_probes) >= 2
+  }
+
+  /// Makes any end but `finish` an error for the peer, even the death of this process. TLS has its closing alert for that.
+  func resetUnlessFinished() {
+    if session == nil { setResets(true) }
+  }
+
+  private func setResets(_ resets: Bool) {
+    var option = linger(l_onoff: resets ? 1 : 0, l_linger: 0)
+    // It cannot fail on an open socket.
+    _ = setsockopt(number, SOL_SOCKET, SO_LINGER, &option, socklen_t(MemoryLayout<linger>.size))
+    resetsUnlessFinished = resets
   }
 
   deinit { if !isClosed { _ = Glibc.close(number) } }
@@ -98,7 +138,7 @@ final class Stream: EventHandler {
     if count <= 0 {
       if count == -Int(EAGAIN) || count == -Int(EINTR) { return Arrival() }
       hasEnded = true
-      if count < 0 { abandonOutput() }
+      if count < 0 { fail() }
       return Arrival()
     }
     hasReceived = true
@@ -114,7 +154,7 @@ final class Stream: EventHandler {
     context.input = UnsafeRawBufferPointer(start: nil, count: 0)
     flushSession()
     hasEnded = session.hasEnded || arrival.failure != nil
-    if arrival.failure != nil { abandonOutput() }
+    if arrival.failure != nil { fail() }
     return arrival
   }
 
@@ -180,15 +220,27 @@ final class Stream: EventHandler {
   private func writeSome(_ bytes: UnsafeRawBufferPointer) -> Int {
     guard let start = bytes.baseAddress else { return 0 }
     let count: Int = serai_net_send(number, start, bytes.count)
-    if count < 0, count != -Int(EAGAIN), count != -Int(EINTR) { abandonOutput() }
+    if count == -Int(EPIPE) {
+      // The peer has ended its direction in order, and has closed since.
+      abandonOutput()
+    } else if count < 0, count != -Int(EAGAIN), count != -Int(EINTR) {
+      fail()
+    }
     return max(count, 0)
   }
 
   private func shutIfSent() {
     guard isFinishing, !isShut, backlog.isEmpty else { return }
+    if resetsUnlessFinished { setResets(false) }
     // It fails only if the peer is gone.
     _ = shutdown(number, Int32(SHUT_WR))
     isShut = true
+  }
+
+  /// The kernel reports an error once, so after a failed write the next read looks like an orderly end.
+  private func fail() {
+    hasFailed = true
+    abandonOutput()
   }
 
   /// What the peer has sent before it went can still be read.

@@ -62,6 +62,18 @@ final class Socket {
 
   func finish() { shutdown(number, Int32(SHUT_WR)) }
 
+  /// Ends the connection with a reset. The descriptor stays open.
+  func reset() {
+    var nowhere = sockaddr()
+    #expect(connect(number, &nowhere, socklen_t(MemoryLayout<sockaddr>.size)) == 0)
+  }
+
+  /// Whether the next thing to read is a reset, and neither a byte nor an orderly end.
+  var isReset: Bool {
+    var byte: UInt8 = 0
+    return recv(number, &byte, 1, 0) < 0 && errno == ECONNRESET
+  }
+
   /// Fewer bytes only at the end of the stream.
   func bytes(_ count: Int) throws -> [UInt8] {
     var bytes = [UInt8](repeating: 0, count: count)

@@ -33,6 +33,64 @@ import Testing
     }
   }
 
+  @Test func aResetArrivesAsOneAfterTheBytesBeforeIt() throws {
+    try Mesh.run { mesh in
+      let program = try Socket.bound()
+      let caller = try mesh.caller(at: [try mesh.callee(of: program).inbound])
+      for clientFails in [true, false] {
+        let (client, server) = try call(caller, program)
+        let (failing, other) = clientFails ? (client, server) : (server, client)
+        failing.send("half")
+        failing.reset()
+        #expect(try other.text(4) == "half")
+        #expect(other.isReset)
+      }
+    }
+  }
+
+  @Test(arguments: [true, false]) func aProxyThatDiesLeavesNoOrderlyEnd(isCallers: Bool) throws {
+    try Mesh.run { mesh in
+      let program = try Socket.bound()
+      let callee = try mesh.callee(of: program)
+      let caller = try mesh.caller(at: [callee.inbound])
+      let (client, server) = try call(caller, program)
+
+      let dying = isCallers ? caller : callee
+      kill(dying.pid, SIGKILL)
+      #expect(try dying.exitCode() == nil)
+      #expect(client.isReset)
+      #expect(server.isReset)
+    }
+  }
+
+  @Test func aPortOpensWithItsFirstInstanceAndThenResetsCallsThatFindNone() throws {
+    try Mesh.run { mesh in
+      let program = try Socket.bound()
+      let callee = try mesh.callee(of: program)
+      let caller = try mesh.caller(at: []) { $0.upstreams[0].opensWithInstance = true }
+      #expect(throws: SystemError.self) { try caller.connect() }
+
+      // The listeners of one change open in any order, so a second change shows that the first is complete.
+      try caller.change { $0.upstreams[0].instances = [callee.inbound] }
+      try caller.change { _ in }
+      try call(caller, program)
+
+      try caller.change { configuration in
+        configuration.upstreams[0].instances = []
+        configuration.upstreams[0].connectTimeout = .milliseconds(500)
+      }
+      #expect(try caller.connect().isReset)
+    }
+  }
+
+  @Test func aNameMayHaveAnUnderscore() throws {
+    try Mesh.run { mesh in
+      let program = try Socket.bound()
+      let name = "db.my_team.private"
+      try call(mesh.caller(of: name, at: [try mesh.callee(name, of: program).inbound]), program)
+    }
+  }
+
   @Test func aSlowReaderHoldsTheWriterBackAndLosesNothing() throws {
     try Mesh.run { mesh in
       let program = try Socket.bound()
