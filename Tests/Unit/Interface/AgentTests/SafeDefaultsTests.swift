@@ -1,4 +1,5 @@
 import ClientConfig
+import ConsulAPI
 import Server
 import Testing
 
@@ -37,6 +38,36 @@ import Testing
       configuration.client.networks.mapsEveryAddress = false
     }
     #expect(!isNamedOnceDecided)
+  }
+
+  @Test func theClosedAPIIsNamedToAClientThatServesOthers() {
+    let advice = "a client's API needs a token"
+    #expect(names(advice) { _ in })
+    #expect(!names(advice) { $0.addresses.http = "127.0.0.1" })
+    #expect(!names(advice) { $0.acl.enabled = true })
+    #expect(!names(advice) { $0.server.enabled = true })
+  }
+
+  @Test func theClosedBridgeIsNamedToANodeWithASubnetOfItsOwn() {
+    let advice = "if you route to the bridge"
+    #expect(!names(advice) { _ in })
+    #expect(names(advice) { $0.client.networks.subnet = "10.7.3.0/24" })
+    #expect(names(advice) { $0.client.networks.subnetIPv6 = "fd00:3::/64" })
+
+    let isNamedOnceOpened = names(advice) { configuration in
+      configuration.client.networks.subnet = "10.7.3.0/24"
+      configuration.client.networks.allowsRouting = true
+    }
+    #expect(!isNamedOnceOpened)
+  }
+
+  @Test func thePlainPortIsNamedWhereConsulHasTLS() {
+    var consul = ConsulConfiguration()
+    #expect(!names("grpc_ca_file") { $0.consuls = [consul] })
+    consul.usesTLS = true
+    #expect(names("grpc_ca_file") { $0.consuls = [consul] })
+    consul.grpcCAFile = "/etc/ca.pem"
+    #expect(!names("grpc_ca_file") { $0.consuls = [consul] })
   }
 
   @Test func aNodeThatReopensIsNamed() {
