@@ -28,10 +28,15 @@ import Testing
         separator: "\n")
       try #require(examples.count >= 8)
       for file in ["first.hcl", "mesh.hcl"] + examples.map(String.init) {
-        expectQuiet(
-          try await scratch.run(
-            try Programs.path("serai"), ["job", "validate", file],
-            environment: ["NOMAD_ADDR": agent.address, "NOMAD_VAR_password": "example"]))
+        let outcome = try await scratch.run(
+          try Programs.path("serai"), ["job", "validate", file],
+          environment: ["NOMAD_ADDR": agent.address, "NOMAD_VAR_password": "example"])
+        // That one prints a variable's key, and so meets a default that differs from Nomad's.
+        if file.hasSuffix("/site.nomad.hcl") {
+          #expect(outcome.code == 0 && outcome.output.contains("waits if it prints a key"), "\(outcome)")
+        } else {
+          expectQuiet(outcome)
+        }
       }
       expectQuiet(try await agent.serai("job", "run", "-detach", "first.hcl"))
       _ = try await agent.allocation(of: "example", being: "running")

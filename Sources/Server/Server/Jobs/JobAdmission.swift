@@ -27,7 +27,8 @@ public final class JobAdmission: Subsystem {
     do throws(ServerError) {
       var (job, problems, warnings) = try examined(request.job, namespace: namespace)
       (response.driverConfigValidated, response.validationErrors) = (true, problems)
-      response.warnings = (warnings + job.diskWaitNotes + job.volumeWaitNotes(in: reader)).oneEachLine
+      let notes: [String] = job.safeDefaultNotes(after: reader.job(job.key)?.spec.value)
+      response.warnings = (warnings + notes + job.volumeWaitNotes(in: reader)).oneEachLine
       if problems.isEmpty { try rehearse(&job) }
     } catch {
       response.validationErrors = [error.message]

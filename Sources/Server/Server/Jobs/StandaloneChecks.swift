@@ -15,7 +15,7 @@ public enum StandaloneChecks {
     job.addMeshTasks()
     job.fillRegistrationDefaults()
     let found = findings(of: job, given: given, driverFindings: driverFindings)
-    return (found.problems + newVersionProblems(of: job), found.warnings + job.diskWaitNotes)
+    return (found.problems + newVersionProblems(of: job), found.warnings + job.safeDefaultNotes(after: nil))
   }
 
   /// What refuses a canonical job unless it repeats a stored version.

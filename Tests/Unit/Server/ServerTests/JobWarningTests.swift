@@ -59,7 +59,7 @@ import Testing
       #expect(try found(text).map { $0.contains("template \"local/a\", line 1") } == [true], "\(text)")
     }
 
-    #expect(try found("{{ with nomadVar `a` }}{{ .b | sprig_upper }}{{ end }}") == [])
+    #expect(try found("{{ with nomadVar `a` }}{{ .b | sprig_upper }}{{ end }}", "error_on_missing_key = true") == [])
     #expect(try found("{{ [[ env `a` ]]", "left_delimiter = \"[[\"\nright_delimiter = \"]]\"") == [])
     #expect(try found("{{ " + String(repeating: "(", count: 5000)) == [], "it is left to the node")
   }
