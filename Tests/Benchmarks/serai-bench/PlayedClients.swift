@@ -45,6 +45,8 @@ final class PlayedClients: Sendable {
     node.attributes = [
       "kernel.name": "linux", "cpu.arch": "amd64", "driver.exec": "1", "unique.hostname": "node-\(number)",
       WorkloadIdentity.nodeAttribute: "true",
+      // Servers of 0.5 place services only on nodes that say this.
+      "serai.services.consul": "true",
     ]
     // A real host has about as many.
     for index in 0..<50 { node.attributes["played.attribute.\(index)"] = "a value of some length" }
