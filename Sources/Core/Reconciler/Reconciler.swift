@@ -292,7 +292,9 @@ package final class Reconciler {
   }
 
   private var recordChanges: RecordChanges? {
-    let kept = groups.filter { !$0.instances.isEmpty || job.group(named: $0.name) != nil }
+    // The removed groups come after the job's own.
+    let kept =
+      groups.prefix(job.taskGroups.count) + groups.dropFirst(job.taskGroups.count).filter { !$0.instances.isEmpty }
     // A job that only waits in the queue has nothing to remember.
     if input.isAdopted, kept.allSatisfy(\.instances.isEmpty), outcome.deployment == nil { return nil }
 
