@@ -64,6 +64,7 @@ package actor DriverManager {
     event: @escaping @Sendable (Identifier, String, String) async -> Void
   ) async {
     if !configuration.privatePaths.isEmpty { Task { await keepPrivatePathsCovered() } }
+    Task { await keepAssembledDirectoriesCurrent() }
     await renewDrivers(node: node)
     await devices.handOver(known: [RDMADevices.name]) { _, _ in }
     await plugins.start(
@@ -193,6 +194,14 @@ package actor DriverManager {
     do { try await link.keepCovers(below: shown) { [log] in log.error($0) } } catch {
       log.error(
         "failed to watch the agent's configuration: running tasks can read what replaces it until the agent restarts",
+        ["error": "\(error)"])
+    }
+  }
+
+  private func keepAssembledDirectoriesCurrent() async {
+    do { try await link.keepAssemblies { [log] in log.warn($0) } } catch {
+      log.error(
+        "failed to watch the host's directories: running tasks may miss new files until the agent restarts",
         ["error": "\(error)"])
     }
   }

@@ -120,6 +120,8 @@ public struct SupervisedTasks: Sendable {
       if let covers = roots?.covers, covers.changeCount != changeCount {
         notes += await covers.coverTasks(only: spec.id)
       }
+      if let root = spec.sandbox.root { roots?.assemblies.add(spec.id, root: root) }
+
       var handle = TaskHandle(
         driver: driver, id: spec.id, pid: Int(status.pid), startedAt: Timestamp(nanoseconds: status.startedNanoseconds),
         memoryBytes: Int(clamping: sandbox.limits.memoryBytes ?? 0), notes: notes + status.notes)

@@ -44,6 +44,11 @@ public actor SupervisorLink {
     try await roots?.covers.run(below: shown, report: report)
   }
 
+  /// Keeps the assembled directories of running tasks up to date, for as long as this process lives. See `AssemblyWatch.run`.
+  public nonisolated func keepAssemblies(report: @Sendable (String) -> Void) async throws {
+    try await roots?.assemblies.run(report: report)
+  }
+
   func noteMemoryLimit(_ bytes: Int?, of id: String) { memoryLimits[id] = bytes }
 
   /// The connection, made first if there is none; starts a supervisor if none runs.
@@ -237,6 +242,7 @@ public actor SupervisorLink {
     ended[id] = nil
     known.remove(id)
     roots?.snapshots.release(id)
+    roots?.assemblies.remove(id)
   }
 
   /// Ends the connection; tasks and supervisor stay.

@@ -23,6 +23,7 @@ public final class TaskRoots: Sendable {
 
   let snapshots: HostSnapshots
   let covers: CoverWatch
+  let assemblies: AssemblyWatch
   private let settings: Settings
   /// By device, whether its file system can map ids.
   private let mappable: Mutex<[UInt64: Bool]> = .init([:])
@@ -33,6 +34,7 @@ public final class TaskRoots: Sendable {
   init(_ settings: Settings, runtimeDirectory: String) {
     self.settings = settings
     covers = CoverWatch(paths: settings.agentDirectories, runtimeDirectory: runtimeDirectory)
+    assemblies = AssemblyWatch(runtimeDirectory: runtimeDirectory)
     snapshots = HostSnapshots(
       store: settings.stateDirectory + "/copies", runtimeDirectory: runtimeDirectory,
       copiesEverything: settings.copiesLargeDirectories)

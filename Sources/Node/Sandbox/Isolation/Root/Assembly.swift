@@ -9,6 +9,8 @@ import Linux
 //     /etc/ssl        a bind of the host's directory
 //     /etc/passwd     a link to /.host-etc/passwd
 //     /etc/app.conf   a link to /.job/etc/app.conf
+//
+// `RunningAssembly` adds the names that the host creates later.
 extension Child {
   /// Where the task's directory is seen without the mounts on it.
   private static let jobPlace: String = "/.job"
@@ -41,7 +43,8 @@ extension Child {
       .attach(to: try openTarget(entry.hostPlace, directory: true, followLinks: false))
 
     let memory = try DetachedMount.create(
-      type: "tmpfs", options: [("mode", "755")] + taskOwner, attributes: [.noSetuid, .noDevices])
+      type: "tmpfs", options: [("source", RunningAssembly.mountSource), ("mode", "755")] + taskOwner,
+      attributes: [.noSetuid, .noDevices])
     try memory.attach(to: bound)
     try fill(memory.descriptor, at: entry.target, assembly)
     assembled.append(OpenFile(memory.intoDescriptor()))
@@ -143,7 +146,7 @@ extension Child {
 
   // MARK: - Listing
 
-  private enum Item {
+  enum Item: Equatable {
     case directory
     case link(String)
     /// Any other kind.
@@ -170,7 +173,7 @@ extension Child {
     }
   }
 
-  private static func items(in directory: borrowing FileDescriptor) throws(SystemError) -> [String: Item] {
+  static func items(in directory: borrowing FileDescriptor) throws(SystemError) -> [String: Item] {
     var items: [String: Item] = [:]
     for entry in try directory.entries() {
       // Not every file system lists kinds. What is removed meanwhile is left out.

@@ -9,6 +9,7 @@ public struct RunningRoot: Sendable {
   public let sandbox: Sandbox
   private let directory: OpenFile
   private let namespace: OpenFile
+  private let pid: Int32
   private let templates: String
 
   /// Returns nil unless the process is in the task's root: the task may be starting, or have ended and left its pid to another. Blocks.
@@ -23,7 +24,23 @@ public struct RunningRoot: Sendable {
     self.sandbox = sandbox
     self.directory = directory
     self.namespace = namespace
+    self.pid = pid
     self.templates = templates
+  }
+
+  /// The entries that are assembled; none if the task has just ended. Blocks.
+  public func assemblies() -> [RunningAssembly] {
+    guard let table = try? Files.readText("/proc/\(pid)/mountinfo", limit: 256 << 20) else { return [] }
+
+    return (sandbox.root?.entries ?? []).filter { $0.bind != nil }.compactMap { entry in
+      RunningAssembly(entry, of: sandbox, root: directory, namespace: namespace, mountTable: table)
+    }
+  }
+
+  /// Moves the calling thread into a mount namespace.
+  static func join(_ namespace: borrowing FileDescriptor) throws(SystemError) {
+    try CurrentProcess.unshare(fileSystemState)
+    try CurrentProcess.join(namespace, .mount)
   }
 
   /// Covers each place that shows the host's file that is given for it. So a covered place, a snapshot and a file of the job stay.
@@ -44,12 +61,11 @@ public struct RunningRoot: Sendable {
     }
     if covers.isEmpty { return }
 
-    try CurrentProcess.unshare(Self.fileSystemState)
-    try CurrentProcess.join(namespace.descriptor, .mount)
+    try Self.join(namespace.descriptor)
     for cover in covers { try DetachedMount.attach(mountOf: cover.mount.descriptor, to: cover.place.descriptor) }
   }
 }
 
 extension FileStatus {
-  fileprivate func isSameFile(as other: FileStatus) -> Bool { device == other.device && inode == other.inode }
+  func isSameFile(as other: FileStatus) -> Bool { device == other.device && inode == other.inode }
 }
