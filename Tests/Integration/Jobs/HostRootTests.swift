@@ -180,6 +180,126 @@ import Testing
     }
   }
 
+  @Test func anAssembledDirectoryFollowsTheHostsNames() async throws {
+    try await Scratch.with { scratch in
+      let host = try await OwnHost(scratch)
+      try await host.shell(
+        """
+        cd /etc; mkdir purged moved gone app volume copy; mkdir -m 700 closed
+        ln -s /usr/share/zoneinfo/0 localtime; echo own >copy/file
+        """)
+      let agent = try await host.agent()
+
+      let templates = ["etc/own", "etc/app/own", "etc/closed/own"].map { path in
+        "template {\n data = \"own\\n\"\n destination = \"\(path)\"\n}\n"
+      }
+      let config =
+        "writable_dirs = [\"/etc/copy\"]\nmount {\n type = \"tmpfs\"\n target = \"/etc/volume\"\n}\ncommand ="
+      let job = shellJob("app", script: "exec sleep 987", task: templates.joined())
+      try await agent.submit("app", job.replacing("command =", with: config))
+      let running = try await agent.allocation(of: "app", being: "running")
+      func seen(_ script: String) async throws -> String {
+        try await agent.serai("alloc", "exec", "-i=false", running.id, "/bin/sh", "-c", "cd /etc; " + script).output
+      }
+
+      for version in [1, 2] {
+        if version == 2 { try await agent.kill() }
+        try await host.shell(
+          """
+          cd /etc; n=\(version); rm -rf purged gone volume copy; mv moved moved.$n; mkdir purged moved new$n volume copy
+          for name in purged/file moved/file new$n/file app/new$n closed/new own app/own copy/file; do echo $n >$name; done
+          ln -sfn /usr/share/zoneinfo/$n localtime
+          """)
+        if version == 2 { try await agent.start() }
+
+        let script =
+          "test ! -e gone && cat purged/file moved/file new\(version)/file app/new\(version) && readlink localtime"
+        let expected = String(repeating: "\(version)\n", count: 4) + "/usr/share/zoneinfo/\(version)\n"
+        try await until("the task has the host's names") { try await seen(script) == expected }
+
+        // What is the job's stays, a closed directory tells nothing, and the task still cannot write.
+        let rest = "cat own app/own copy/file; ls closed; stat -f -c %T volume; touch new 2>/dev/null || echo refused"
+        #expect(try await seen(rest) == "own\nown\nown\nown\ntmpfs\nrefused\n")
+      }
+    }
+  }
+
+  @Test func aRestartOutlastsTheReplacementOfItsProgram() async throws {
+    try await Scratch.with { scratch in
+      let host = try await OwnHost(scratch)
+      let install = "printf '#!/bin/sh\\nexec sleep 987' >/tmp/app; install /tmp/app /usr/local/bin"
+      try await host.shell(install)
+      let agent = try await host.agent()
+
+      let policy = "restart {\n attempts = 100\n delay = \"200ms\"\n}"
+      let job = shellJob("app", script: "", group: policy).replacing("/bin/sh", with: "/usr/local/bin/app")
+      try await agent.submit("app", job)
+      let running = try await agent.allocation(of: "app", being: "running")
+      func messages() async throws -> [String] { try await agent.allocations(of: "app").flatMap(\.task.messages) }
+
+      try await host.shell("rm /usr/local/bin/app")
+      _ = try await agent.serai("alloc", "restart", running.id)
+      try await until("the start fails") { try await messages().joined().contains("ENOENT") }
+      try await host.shell(install)
+      #expect(try await agent.allocation(of: "app", being: "running").id == running.id)
+
+      // A program that has never been there is not waited for.
+      try await agent.submit(
+        "typo", shellJob("typo", script: "", group: policy).replacing("/bin/sh", with: "/bin/typo"))
+      _ = try await agent.allocation(of: "typo", being: "failed")
+    }
+  }
+
+  /// Debian links a runtime's configuration into /etc.
+  @Test(.enabled(if: Files.exists("/etc/java-17-openjdk"), "needs Debian's JDK 17"), arguments: [false, true])
+  func aSystemJobsJVMOutlivesThePurgeOfJava(isNarrowed: Bool) async throws {
+    let source = """
+      public class Late {
+        public static void main(String[] arguments) throws Exception {
+          while (!new java.io.File("/alloc/go").exists()) Thread.sleep(50);
+          System.out.println(javax.crypto.Cipher.getInstance("AES").getAlgorithm());
+          Thread.sleep(900000);
+        }
+      }
+      """
+    let job = """
+      job "app" {
+        type = "system"
+        task "app" {
+          driver = "java"
+          config {
+            class        = "Late"
+            class_path   = "/usr/local"
+            java_version = "17"
+            \(isNarrowed ? "chroot_env = [\"/bin\", \"/lib\", \"/lib64\", \"/usr\"]" : "")
+          }
+        }
+      }
+      """
+
+    try await Scratch.with { scratch in
+      let host = try await OwnHost(scratch)
+      try await scratch.shell("cp -a /etc/java-17-openjdk host/etc")
+      try await scratch.shell("javac --release 17 -d host/usr/local \(try scratch.write("Late.java", source))")
+      let agent = try await host.agent()
+      try await agent.submit("app", job)
+      let running = try await agent.allocation(of: "app", being: "running")
+
+      // A new agent looks for runtimes at once.
+      try await agent.kill()
+      try await host.shell("rm -r /etc/java-17-openjdk; mount -t tmpfs empty /usr/lib/jvm")
+      try await agent.start()
+      try await until("the servers know") {
+        try await agent.succeeds("node", "status", "-self", "-verbose").contains("no Java runtime")
+      }
+      #expect(try await output(agent, "later", "echo done") == "done\n")
+
+      try await host.shell("touch /var/lib/serai/alloc/\(running.id)/alloc/go")
+      try await until("the JVM has a cipher") { try await agent.log(running, "app") == "AES\n" }
+      #expect(try await agent.allocations(of: "app").map { $0.json["DesiredStatus"]?.stringValue } == ["run"])
+    }
+  }
+
   @Test func aJobNarrowsItsRootAndIsToldHowToWrite() async throws {
     try await Scratch.with { scratch in
       let agent = try await OwnHost(scratch).agent()

@@ -68,7 +68,7 @@ public struct SupervisedTasks: Sendable {
   func start(
     _ task: TaskStart, sandbox: Sandbox, notes: [String] = [], volumes: [OpenFile] = [], shown: [String] = [],
     writable: [String] = [],
-    runtime: String? = nil
+    runtime: JavaRuntime? = nil
   ) async throws(DriverError) -> TaskHandle {
     let files: [OpenFile] = volumes + (task.streams?.files ?? [])
     defer { withExtendedLifetime(files) {} }
@@ -108,7 +108,8 @@ public struct SupervisedTasks: Sendable {
 
     if let roots, let host = resolved?.host {
       let request = RootLayout.Request(
-        isStrict: task.isStrict, writable: writable, rendered: task.renderedPaths, runtime: runtime)
+        isStrict: task.isStrict, writable: writable, rendered: task.renderedPaths, runtime: runtime?.home,
+        runtimeConfiguration: runtime?.configuration)
       let prepared = await roots.prepare(sandbox, for: spec.id, request, on: host)
       spec.sandbox = prepared.sandbox
       notes += prepared.notes
@@ -131,7 +132,10 @@ public struct SupervisedTasks: Sendable {
       return handle
     } catch {
       // The diagnosis would wait for such a mount.
-      guard !silence.isEmpty else { throw await Self.diagnosed(error, of: sandbox) }
+      guard !silence.isEmpty else {
+        let failure: DriverError = await Self.diagnosed(error, of: sandbox)
+        throw failure.code == .commandNotFound ? task.missingProgram(failure) : failure
+      }
       throw DriverError(.system, ([error.message] + silence).joined(separator: ". "))
     }
   }
@@ -258,5 +262,13 @@ public struct SupervisedTasks: Sendable {
     case .notFound: DriverError(.unknownTask, error.message)
     default: DriverError(.system, error.message)
     }
+  }
+}
+
+extension TaskStart {
+  /// The error for a program that the task cannot find or run. At a restart the program has been there before, and the host may be
+  /// in the middle of replacing it, so the restart policy may try again.
+  func missingProgram(_ error: DriverError) -> DriverError {
+    attemptID.attempt > 1 ? DriverError(.system, error.message) : error
   }
 }

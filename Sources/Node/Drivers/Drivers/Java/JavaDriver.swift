@@ -1,3 +1,4 @@
+internal import Async
 public import Codec
 internal import Isolation
 internal import Linux
@@ -34,7 +35,11 @@ public struct JavaDriver: SupervisedDriver {
     // The copy of a runtime goes when the host has upgraded it.
     tasks.link.roots?.snapshots.scheduleSweep()
     guard let first = found.first else {
-      return .absent("no Java runtime in PATH, in /usr/lib/jvm or in the plugin's java_homes: install one")
+      // System jobs leave a node that lacks their driver. While tasks keep a runtime, its removal only prevents starts.
+      let isKept: Bool = await BlockingPool.shared.run { [tasks] in tasks.link.roots?.snapshots.hasRuntime == true }
+      return DriverFingerprint(
+        detected: isKept, healthy: false,
+        description: "no Java runtime in PATH, in /usr/lib/jvm or in the plugin's java_homes: install one")
     }
     return await supervisedFingerprint([
       "driver.java": "1", "driver.java.version": first.version, "driver.java.runtime": first.runtime,
@@ -76,14 +81,15 @@ public struct JavaDriver: SupervisedDriver {
   public func start(_ task: TaskStart) async throws(DriverError) -> TaskHandle {
     let config = try Config(task.config, isolation.settings)
     let task: TaskStart = try await isolation.surveyed(task, config.isolation)
-    let sandbox = try sandbox(for: task, among: await runtimes.all())
+    let runtime: JavaRuntime = try runtime(for: task, config, among: await runtimes.all())
+    let sandbox = try sandbox(for: task, among: [runtime])
     let notes: [String] = try isolation.notes(of: task, config.isolation)
-    let home: String = JavaRuntime.home(ofProgram: sandbox.command.name)
+    let own: [String] = [runtime.home, runtime.configuration].compactMap { $0 }
 
     var handle: TaskHandle = try await tasks.start(
-      task, sandbox: sandbox, notes: notes, shown: config.isolation.chroot.map { $0 + [home] } ?? [],
-      writable: config.isolation.writableDirectories, runtime: home)
-    handle.state[Self.homeKey] = home
+      task, sandbox: sandbox, notes: notes, shown: config.isolation.chroot.map { $0 + own } ?? [],
+      writable: config.isolation.writableDirectories, runtime: runtime)
+    handle.state[Self.homeKey] = runtime.home
     return handle
   }
 
@@ -112,6 +118,9 @@ public struct JavaDriver: SupervisedDriver {
     }
     let isWanted: Bool = config.isolation.chroot?.contains(where: runtime.home.isWithin) ?? true
     if !isThere || !isWanted { sandbox.root?.entries.append(ChrootEntry(runtime.home)) }
+    if let directory = runtime.configuration, sandbox.root?.entries.holder(of: directory) == nil {
+      sandbox.root?.entries.append(ChrootEntry(directory))
+    }
     return sandbox
   }
 
@@ -121,10 +130,11 @@ public struct JavaDriver: SupervisedDriver {
     let runtime = config.version.map { wanted in found.first { wanted.matches($0.version) } } ?? found.first
     guard let runtime else {
       let versions = found.map(\.version).joined(separator: ", ")
-      throw DriverError(
+      let error = DriverError(
         .unsupported,
         "task \"\(task.taskName)\" needs Java\(config.version.map { " \($0.text)" } ?? ""), this node has "
           + (versions.isEmpty ? "none" : versions) + ": put a constraint on ${attr.driver.java.versions}")
+      throw task.missingProgram(error)
     }
     return runtime
   }

@@ -13,11 +13,23 @@ public struct JavaRuntime: Sendable, Hashable {
   public var runtime: String
   /// The virtual machine's name and build, the third line.
   public var vm: String
+  /// The directory in /etc into which a distribution has moved the runtime's `conf`, such as /etc/java-17-openjdk. A JVM first
+  /// reads it when it needs a cipher or TLS, and a package manager removes it with the runtime.
+  var configuration: String?
 
   /// The program.
   public var program: String { home + "/bin/java" }
 
   static func home(ofProgram path: String) -> String { Files.parent(of: Files.parent(of: path)) }
+
+  /// Finds `configuration` by the link to `java.security`, which Java 8 has in `lib`. Blocks.
+  static func configuration(of home: String) -> String? {
+    let files: [String] = ["conf", "lib"].map { "\(home)/\($0)/security/java.security" }
+    guard let file = files.first(where: { Files.exists($0) })?.realPath, !file.isWithin(home),
+      let names = file.path(below: "/etc")?.pathSegments, names.count > 1
+    else { return nil }
+    return "/etc/\(names[0])"
+  }
 
   /// Reads what `java -version` prints; nil for something else.
   public init?(home: String, versionText: String) {
@@ -69,7 +81,11 @@ actor JavaRuntimes {
         let retryAt: ContinuousClock.Instant = began + began.duration(to: .now) * Self.retryShare
         known[program] = Known(status: status, runtime: runtime, retryAt: runtime == nil ? retryAt : nil)
       }
-      if let runtime = known[program]?.runtime, !result.contains(runtime) { result.append(runtime) }
+      guard var runtime = known[program]?.runtime else { continue }
+
+      // Each time, because a package gets its configuration later than its program.
+      runtime.configuration = JavaRuntime.configuration(of: runtime.home)
+      if !result.contains(runtime) { result.append(runtime) }
     }
     return result
   }

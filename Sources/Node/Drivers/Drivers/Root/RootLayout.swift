@@ -27,6 +27,8 @@ struct RootLayout {
     var rendered: [String] = []
     /// The Java runtime that it keeps.
     var runtime: String?
+    /// See `JavaRuntime.configuration`.
+    var runtimeConfiguration: String?
   }
 
   /// A task that held a lock in one of them would stop the host's upgrades.
@@ -72,6 +74,9 @@ struct RootLayout {
       if mayBind && canBind(index, at: path) && (!isConfiguration || canMap(path)) {
         self.sandbox.root?.entries[index].bind = user.bindIDs
         for file in hidden { copyDirectory(around: file, in: index, at: path) }
+        if let directory = request.runtimeConfiguration, directory.isWithin(path) {
+          need(directory, .configuration, reader: user.reader, in: index, at: path)
+        }
         hidden += Self.packageDatabases.filter { $0.lies(below: path) && $0.isDirectory && $0.realPath == $0 }
       } else if copiesEverything || isConfiguration {
         // A mount below /etc may be there to keep its files off the disk.

@@ -165,6 +165,9 @@ final class HostSnapshots: Sendable {
     scheduleSweep()
   }
 
+  /// Whether the store has a Java runtime. One that the host has removed goes soon after its last task. Blocks.
+  var hasRuntime: Bool { !StoredSnapshot.paths(in: store, prefix: SnapshotSource.Kind.runtime.rawValue).isEmpty }
+
   /// The copies of one of the host's files that tasks see. Blocks.
   func copies(of path: String) -> [String] {
     let real: String = path.realPath
