@@ -38,6 +38,7 @@ struct SchedulingRun {
   private var awaited: Set<Identifier> = []
   /// Gangs that the plan is expected to stop, so that their capacity costs nothing more.
   var condemnedGangs: Set<JobKey> = []
+  private(set) var serviceLosses: ServiceLosses = .init()
   /// The allocations whose update the budget has permitted, but whose replacements have found no node.
   var unplacedUpdates: [StoredAllocation] = []
   /// The allocations whose capacity a replacement that has found no node could take over.
@@ -231,6 +232,7 @@ struct SchedulingRun {
     change.preemptedBy = placement
     plan.changes.append(change)
     stopped.insert(victim.value.id)
+    serviceLosses.add(victim.value)
     let key = victim.value.jobKey
     if preemptedJobs[key] == nil { preemptedJobs[key] = state.job(key)?.spec ?? victim.value.job }
     if evaluation.annotatePlan {

@@ -132,8 +132,12 @@ struct NodePlacement {
 
     // The predecessor ends, too.
     let stopped = incumbent.map { run.ending.union([$0]) } ?? run.ending
-    var preemption = NodePreemption(requirement: requirement, state: run.state, priority: priority, own: run.present)
-    guard let solution = preemption.solve(slot, use: run.use, stopped: stopped) else { return nil }
+    var preemption = NodePreemption(
+      requirement: requirement, state: run.state, priority: priority, own: run.present,
+      condemnedGangs: run.condemnedGangs)
+    guard let solution = preemption.solve(slot, use: run.use, stopped: stopped, losses: run.serviceLosses) else {
+      return nil
+    }
     return preemption.choice(slot, solution, index: 0, use: run.use, stopped: stopped, random: &random)
   }
 

@@ -213,7 +213,7 @@ extension SchedulingRun {
           preemption = PreemptionRanking(
             NodePreemption(
               requirement: requirement, state: state, priority: priority, own: present, condemnedGangs: condemnedGangs),
-            ranking: ranking, use: use, stopped: ending)
+            ranking: ranking, use: use, stopped: ending, losses: serviceLosses)
         }
         chosen = preemption?.choose(
           index: request.nameIndex, replacing: incumbent, explaining: explains ? Self.explainedNodes : 0,

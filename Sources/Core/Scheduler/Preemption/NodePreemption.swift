@@ -54,8 +54,15 @@ struct NodePreemption {
 
   /// The least that has to go, as far as quantities, ports, cores, devices and volumes can be added up; nil when it
   /// can't be done on this node.
-  mutating func solve(_ slot: Int, use: NodeUse, stopped: Set<Identifier>) -> Solution? {
+  /// - Parameter losses: nil takes every service to be whole, as `likeness` and `estimate` do.
+  mutating func solve(_ slot: Int, use: NodeUse, stopped: Set<Identifier>, losses: ServiceLosses? = nil) -> Solution? {
     guard survey(slot, use: use, stopped: stopped) else { return nil }
+    if let losses {
+      for index in candidates.indices {
+        candidates[index].losses = state.allocation(candidates[index].id).map { losses.level(of: $0.value, state) } ?? 0
+      }
+    }
+
     guard asksNamedThings, let node = use.columns.nodes[slot]?.value else {
       return solution(need, candidates, settled: [], linkGroups: 0)
     }
@@ -210,7 +217,8 @@ struct NodePreemption {
     let chosen = settled + found.map { candidates[$0] }
     let sacrifice = PreemptionCost(
       priorities: chosen.flatMap { repeatElement($0.priority, count: $0.stops) }.sorted(by: >),
-      devices: chosen.reduce(0) { $0 + $1.devices }, distance: PreemptionCost.distance(ask: ask, freed: total(chosen)),
+      devices: chosen.reduce(0) { $0 + $1.devices }, losses: chosen.reduce(0) { $0 + $1.losses },
+      distance: PreemptionCost.distance(ask: ask, freed: total(chosen)),
       linkGroups: linkGroups)
     return Solution(victims: doomed + chosen.flatMap { members(of: $0) }, sacrifice: sacrifice)
   }

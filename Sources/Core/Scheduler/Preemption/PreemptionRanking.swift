@@ -43,15 +43,18 @@ struct PreemptionRanking {
   }
 
   private var preemption: NodePreemption
+  private var losses: ServiceLosses
   private var groups = Heap<Group>([])
-  private var solutions: [Int: NodePreemption.Solution] = [:]
   /// By slot; -1 for nodes that don't suit.
   private var revisions: [Int32]
   /// The nodes of the gangs that the last choice breaks, where preemption has become cheaper.
   private var nodesOfBrokenGangs: Set<Identifier> = []
 
-  init(_ preemption: NodePreemption, ranking: GroupRanking, use: NodeUse, stopped: Set<Identifier>) {
+  init(
+    _ preemption: NodePreemption, ranking: GroupRanking, use: NodeUse, stopped: Set<Identifier>, losses: ServiceLosses
+  ) {
     self.preemption = preemption
+    self.losses = losses
     revisions = Array(repeating: -1, count: use.columns.count)
     let areAlike = !preemption.asksNamedThings
     var found: [(estimate: PreemptionSearch.Estimate, members: [Member])] = []
@@ -92,7 +95,7 @@ struct PreemptionRanking {
       ranking.isOpen(incumbent.slot, replacing: incumbent, use.columns)
     {
       let ending = stopped.union([incumbent.allocation.id])
-      if let stay = preemption.solve(incumbent.slot, use: use, stopped: ending),
+      if let stay = preemption.solve(incumbent.slot, use: use, stopped: ending, losses: losses),
         found.map({ !($0.sacrifice < stay.sacrifice) }) ?? true,
         let choice = preemption.choice(incumbent.slot, stay, index: index, use: use, stopped: ending, random: &random)
       {
@@ -112,6 +115,7 @@ struct PreemptionRanking {
       let others = others(than: choice.slot, limit: explaining - 1, &ranking, use, stopped)
       choice.bestNodes = [own] + others
     }
+    for victim in choice.victims { losses.add(victim.value) }
     return choice
   }
 
@@ -150,14 +154,21 @@ struct PreemptionRanking {
     while !groups.isEmpty {
       guard let member = groups.first?.members.first, member.revision == revisions[member.slot],
         ranking.isOpen(member.slot, replacing: nil, use.columns),
-        let solution = solutions[member.slot] ?? preemption.solve(member.slot, use: use, stopped: stopped)
+        let (expected, isExact) = groups.first.map({ ($0.sacrifice, $0.isExact) }),
+        let solution = preemption.solve(member.slot, use: use, stopped: stopped, losses: isExact ? losses : nil)
       else {
         removeFront()
         continue
       }
-      solutions[member.slot] = solution
-      if groups.first?.isExact == true { return (member.slot, solution) }
-      groups.changeFirst { group in (group.sacrifice, group.isExact) = (solution.sacrifice, true) }
+      guard isExact else {
+        groups.changeFirst { group in (group.sacrifice, group.isExact) = (solution.sacrifice, true) }
+        continue
+      }
+      guard expected < solution.sacrifice else { return (member.slot, solution) }
+
+      // Nodes that are alike may run different services. Losses only raise a cost, so the others keep their place.
+      removeFront()
+      groups.insert(Group(PreemptionSearch.Estimate(sacrifice: solution.sacrifice, isExact: true), [member]))
     }
     return nil
   }
@@ -178,7 +189,6 @@ struct PreemptionRanking {
   private mutating func review(_ slot: Int, _ ranking: GroupRanking, _ use: NodeUse, _ stopped: Set<Identifier>) {
     if revisions[slot] < 0 { return }
     revisions[slot] += 1
-    solutions[slot] = nil
     guard preemption.survey(slot, use: use, stopped: stopped), let estimate = preemption.estimate() else { return }
     groups.insert(Group(estimate, [member(slot, ranking, use)]))
   }

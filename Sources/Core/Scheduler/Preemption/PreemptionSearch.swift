@@ -8,6 +8,8 @@ struct PreemptionCost: Comparable {
   let priorities: [Int16]
   /// How many devices these hold.
   var devices: Int = 0
+  /// The sum of their `ServiceLosses.level`.
+  var losses: Int = 0
   /// How far their resources are from what is asked.
   let distance: Double
   /// Over how many link groups the new allocation's devices may be spread.
@@ -15,7 +17,8 @@ struct PreemptionCost: Comparable {
 
   static func < (left: PreemptionCost, right: PreemptionCost) -> Bool {
     if left.priorities == right.priorities {
-      return (left.devices, left.distance, left.linkGroups) < (right.devices, right.distance, right.linkGroups)
+      return (left.devices, left.losses, left.distance, left.linkGroups)
+        < (right.devices, right.losses, right.distance, right.linkGroups)
     }
     // In descending order, fewer of the highest priority that differs is what comes first lexicographically.
     return left.priorities.lexicographicallyPrecedes(right.priorities)
@@ -46,8 +49,8 @@ struct PreemptionCost: Comparable {
 /// Finds the smallest sacrifice (`PreemptionCost`) that frees what is needed on one node.
 ///
 /// The priorities are gone through from the highest down. At each the number of victims is raised from 0 until the rest can
-/// be had from what lies below, so the first number that works is the smallest; among sets of equal numbers the devices
-/// and the distance decide. Candidates that free and cost the same are one kind, of which only the number matters, and a
+/// be had from what lies below, so the first number that works is the smallest; among sets of equal numbers the devices,
+/// the losses and the distance decide. Candidates that free and cost the same are one kind, of which only the number matters, and a
 /// branch that even the most generous victims can't save is cut: what remains is small on real nodes. Beyond `maximumSteps` the
 /// best that was found until then counts, which is always enough and never more than needed in one single place.
 ///
@@ -65,6 +68,7 @@ struct PreemptionSearch {
     /// What these allocations hold together.
     var demand: Demand
     var devices: Int = 0
+    var losses: Int = 0
     /// What of the need it frees on this node: CPU, memory and disk, and then places on the node, cores and devices.
     var freed: Amounts
     /// Decides between equal ones, so that their order means nothing.
@@ -88,6 +92,7 @@ struct PreemptionSearch {
     let stops: Int
     let demand: Demand
     let devices: Int
+    let losses: Int
     let freed: Amounts
     let members: Range<Int>
   }
@@ -125,7 +130,7 @@ struct PreemptionSearch {
   private var numbers: [Int] = []
   private var bestCounts: [Int] = []
   private var bestNumbers: [Int] = []
-  private var best: (devices: Int, distance: Double)?
+  private var best: (devices: Int, losses: Int, distance: Double)?
   private var ranks: [Rank] = []
 
   /// The victims' places among the candidates.
@@ -168,12 +173,13 @@ struct PreemptionSearch {
         let next = candidates[order[place + 1]]
         let costsTheSame =
           next.stops == candidate.stops && next.devices == candidate.devices && next.demand == candidate.demand
+          && next.losses == candidate.losses
         if next.priority == candidate.priority, next.freed == candidate.freed, costsTheSame { continue }
       }
       kinds.append(
         Kind(
           priority: candidate.priority, stops: candidate.stops, demand: candidate.demand, devices: candidate.devices,
-          freed: candidate.freed, members: start..<place + 1))
+          losses: candidate.losses, freed: candidate.freed, members: start..<place + 1))
       start = place + 1
     }
     levels.removeAll(keepingCapacity: true)
@@ -211,6 +217,7 @@ struct PreemptionSearch {
     // `greedy` takes from the end.
     if left.stops != right.stops { return left.stops > right.stops }
     if left.devices != right.devices { return left.devices > right.devices }
+    if left.losses != right.losses { return left.losses > right.losses }
     for dimension in 0..<Amounts.scalarCount where left.freed[dimension] != right.freed[dimension] {
       return left.freed[dimension] > right.freed[dimension]
     }
@@ -249,7 +256,8 @@ struct PreemptionSearch {
   private mutating func conclude(_ freed: Amounts, _ total: Demand) -> Bool {
     if any(freed .< need) { return false }
     let devices = kinds.indices.reduce(0) { $0 + kinds[$1].devices * numbers[$1] }
-    let cost = (devices, PreemptionCost.distance(ask: ask, freed: total))
+    let losses = kinds.indices.reduce(0) { $0 + kinds[$1].losses * numbers[$1] }
+    let cost = (devices, losses, PreemptionCost.distance(ask: ask, freed: total))
     if let best {
       let isBetter = counts == bestCounts ? cost < best : counts.lexicographicallyPrecedes(bestCounts)
       guard isBetter else { return true }
