@@ -33,10 +33,12 @@ final class RunPlanner: Planner {
 
     if job.runsOnEveryNode {
       run.withholdReservations(whilePlacing: job.taskGroups)
-      for order in orders {
-        var placement = run.nodePlacements.removeValue(forKey: order.group) ?? NodePlacement(of: order.group)
-        for request in order.requests { placement.place(request, &run, &random) }
-        run.nodePlacements[order.group] = placement
+      run.sparingVictims { run in
+        for order in orders {
+          var placement = run.nodePlacements.removeValue(forKey: order.group) ?? NodePlacement(of: order.group)
+          for request in order.requests { placement.place(request, &run, &random) }
+          run.nodePlacements[order.group] = placement
+        }
       }
     } else {
       run.placeByRank(orders, mayReplace: mayReplace, random: &random)

@@ -195,6 +195,84 @@ import Testing
     #expect(result.plan.placements.count == 5 && victims(result, cluster).count == 5)
   }
 
+  /// Three nodes that are full with one instance each of three services. "a" is the closest to a request of 1,200 MHz.
+  private func replicatedCluster(priorityOfA: Int = 20) throws -> Cluster {
+    var cluster = Cluster()
+    try cluster.addNodes(3)
+    try cluster.allowPreemption()
+    for (id, cpu) in [("a", 1_200), ("b", 1_210), ("c", 1_220)] {
+      try cluster.run(spread(id, priority: id == "a" ? priorityOfA : 20, cpu: cpu))
+      try cluster.settle(id)
+    }
+    return cluster
+  }
+
+  /// A job with an instance on each of three nodes.
+  private func spread(_ id: String, priority: Int, cpu: Int, type: JobType = .service) -> Job {
+    makeJob(id, type: type, count: type == .system ? 1 : 3, cpu: cpu) { job in
+      job.priority = priority
+      var apart = Constraint()
+      apart.operand = "distinct_hosts"
+      if type != .system { job.constraints = [apart] }
+    }
+  }
+
+  @Test(arguments: [JobType.system, .service]) func noServiceLosesAllWhileOthersAreWhole(type: JobType) throws {
+    var cluster = try replicatedCluster()
+    let urgent = spread("urgent", priority: 80, cpu: 1_200, type: type)
+    #expect(victims(try cluster.run(urgent), cluster) == ["a", "b", "c"])
+
+    // Priority still comes first.
+    cluster = try replicatedCluster(priorityOfA: 19)
+    #expect(victims(try cluster.run(urgent), cluster) == ["a", "a", "a"])
+  }
+
+  @Test func theVictimsOfEarlierPlansCount() throws {
+    var cluster = try replicatedCluster()
+    var all: [String] = []
+    for number in 1...3 {
+      let result = try cluster.run(makeJob("urgent\(number)", count: 1, cpu: 1_200) { $0.priority = 80 })
+      all += victims(result, cluster)
+      for evaluation in result.plan.evaluations where evaluation.triggeredBy == .preemption {
+        _ = try cluster.work(on: evaluation)
+      }
+    }
+    #expect(all == ["a", "b", "c"])
+  }
+
+  /// Nodes that look alike run different services.
+  @Test func aNodeWithAWholeServiceGoesFirst() throws {
+    var cluster = Cluster()
+    try cluster.allowPreemption()
+    for (position, id) in ["a", "b"].enumerated() {
+      for number in 1...2 { try cluster.add(makeNode(UInt64(position * 2 + number))) }
+      try cluster.run(makeJob(id, count: 2, cpu: 3_000) { $0.priority = 20 })
+      try cluster.settle(id)
+    }
+    let result = try cluster.run(makeJob("urgent", count: 2, cpu: 3_000) { $0.priority = 80 })
+    #expect(victims(result, cluster) == ["a", "b"])
+  }
+
+  /// Each node has a member of a gang and a single allocation. On one node only the member may go.
+  @Test(arguments: 1...3) func aGangThatASystemJobStopsSparesTheOthers(protected: Int) throws {
+    var cluster = Cluster()
+    try cluster.addNodes(3)
+    var gang = spread("gang", priority: 20, cpu: 1_900, type: .batch)
+    gang.gang = true
+    try cluster.run(gang)
+    try cluster.settle("gang")
+    for number in 1...3 {
+      let single = makeJob("single\(number)", type: .batch, count: 1, cpu: 1_900) { job in
+        job.priority = number == protected ? 90 : 20
+      }
+      try cluster.run(single)
+      try cluster.settle(single.id)
+    }
+
+    let result = try cluster.run(spread("agent", priority: 80, cpu: 900, type: .system))
+    #expect(victims(result, cluster) == ["gang", "gang", "gang"])
+  }
+
   /// Among nodes the one with the smallest sacrifice is chosen, and no more is taken than each placement needs.
   @Test func theNodeWithTheSmallestSacrificeIsChosen() throws {
     var cluster = Cluster()
