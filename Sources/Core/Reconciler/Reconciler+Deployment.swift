@@ -204,6 +204,12 @@ extension GroupRun {
     return ledger[.healthy] > 0 && ledger[.unfinished] == ledger[.unplaced] && goal.isUnproven
   }
 
+  /// An instance that has failed is left out: a crash loop that preempts at each try would put the deadline off for ever.
+  private var endOfVictims: Timestamp? {
+    let copies = allMembers.filter(\.record.failures.isEmpty).flatMap(\.copies).filter { $0.version == goal.target }
+    return copies.compactMap { $0.stored.flatMap { goal.world.endOfVictims(of: $0.value) } }.max()
+  }
+
   fileprivate func watchProgress(isRunning: Bool) {
     // Only a new high is progress, so instances that keep crashing and recovering do not put the deadline off.
     if ledger[.healthy] > rollout.reached { hasProgressed = true }
@@ -216,6 +222,9 @@ extension GroupRun {
     if rollout.progressBy.isZero || hasProgressed {
       rollout.progressBy = goal.world.now + length
     } else if rollout.progressBy <= goal.world.now, failure == nil {
+      // A victim may take long to save its checkpoint, which is no fault of the version.
+      if let freed = endOfVictims, freed + length > goal.world.now { return rollout.progressBy = freed + length }
+
       let onlyPrepares = ledger[.preparing] > 0 && ledger[.begun] - ledger[.preparing] <= ledger[.healthy]
       failure = onlyPrepares ? .preparationDeadline : .deadline
     }

@@ -13,6 +13,9 @@ package protocol Surroundings: AnyObject {
   /// The version that has last written to the data of an index. That data can outlast the instance's record.
   func lastWriter(ofIndex index: Int, in group: TaskGroup) -> Shared<Job>?
 
+  /// When the last allocation that this one has preempted ended, or now if one has yet to. Nil without any.
+  func endOfVictims(of allocation: StoredAllocation) -> Timestamp?
+
   /// A version of the job; nil if nothing keeps it any more.
   func version(_ number: UInt64) -> Shared<Job>?
 

@@ -44,6 +44,13 @@ final class JobSurroundings: Surroundings {
     state.lastWriter(ofIndex: index, in: group, of: key)?.job
   }
 
+  func endOfVictims(of allocation: StoredAllocation) -> Timestamp? {
+    let victims = allocation.startsAfter.compactMap { state.allocation($0)?.value }.filter {
+      $0.desiredStatus == .evict
+    }
+    return victims.map { $0.isClientTerminal ? $0.modifyTime : now }.max()
+  }
+
   func method(toUpdate allocation: StoredAllocation, to group: TaskGroup, of job: Job) -> UpdateMethod {
     if allocation.groupName != group.name || UpdateEffect.runsOtherImage(allocation, than: group) {
       return .replacement

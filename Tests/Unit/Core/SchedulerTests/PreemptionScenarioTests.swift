@@ -227,6 +227,34 @@ import Testing
     #expect(victims(try cluster.run(urgent), cluster) == ["a", "a", "a"])
   }
 
+  @Test func theProgressDeadlineBeginsWhenTheVictimHasEnded() throws {
+    var cluster = Cluster()
+    try cluster.addNodes(1)
+    try cluster.allowPreemption()
+    try cluster.run(makeJob("slow", count: 1, cpu: 3_000) { $0.priority = 20 })
+    try cluster.settle("slow")
+    let victim = try #require(cluster.running("slow").first)
+
+    var urgent = makeJob("urgent", count: 1, cpu: 3_000) { $0.priority = 80 }
+    urgent.editGroup { group in
+      group.update = UpdateStrategy()
+      group.update?.maxParallel = 1
+      group.update?.progressDeadline = .minutes(10)
+    }
+    try #require(victims(try cluster.run(urgent), cluster) == ["slow"])
+
+    func failure(after minutes: Int64) throws -> Bool {
+      cluster.now = cluster.now + .minutes(minutes)
+      return try cluster.evaluate("urgent").deploymentFailure != nil
+    }
+    #expect(try !failure(after: 11))
+    #expect(try !failure(after: 9))
+
+    try cluster.report(victim.id, .complete)
+    #expect(try !failure(after: 9))
+    #expect(try failure(after: 2))
+  }
+
   @Test func theVictimsOfEarlierPlansCount() throws {
     var cluster = try replicatedCluster()
     var all: [String] = []
