@@ -37,6 +37,7 @@ public final class APIContext: Sendable {
   let bodies: HTTPBodyQueue = HTTPBodyQueue(bytes: API.queuedBodyBytes, timeout: API.queuedBodyTimeout)
   /// Apart from those, so that no other caller can hold up an operator.
   let managementBodies: HTTPBodyQueue = HTTPBodyQueue(bytes: API.queuedBodyBytes, timeout: API.queuedBodyTimeout)
+  let metricsAnswers: MetricsAnswers = MetricsAnswers()
   let schedulerWorkers: SchedulerWorkers = SchedulerWorkers()
   /// Keeps what identity providers publish.
   let authenticator: Authenticator = Authenticator()

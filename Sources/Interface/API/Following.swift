@@ -1,6 +1,4 @@
-internal import Async
 internal import HTTP
-internal import Locks
 
 /// A stream without news says so often enough that nobody in between takes the connection for dead.
 private let pulseInterval = Duration.seconds(10)
@@ -25,20 +23,5 @@ func follow<Element: Sendable>(
     // The first to end, whether it is the server that stops or the reader that went, ends the other.
     defer { group.cancelAll() }
     try await group.next()
-  }
-}
-
-/// Lets one task write at a time.
-private final class Turns: Sendable {
-  private let isTaken: Atomic<Bool> = Atomic(false)
-  private let freed: Signal = Signal()
-
-  func take(_ write: () async throws -> Void) async throws {
-    guard await freed.wait(until: { !isTaken.exchange(true, ordering: .acquiring) }) else { throw CancellationError() }
-    defer {
-      isTaken.store(false, ordering: .releasing)
-      freed.notify()
-    }
-    try await write()
   }
 }

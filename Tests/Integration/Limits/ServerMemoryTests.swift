@@ -60,6 +60,28 @@ import Testing
     }
   }
 
+  /// Its answer is a copy, where the others refer to the state.
+  @Test(arguments: ["", "?format=prometheus"]) func readersOfManyMetricsShareALimit(query: String) async throws {
+    try await Scratch.with { scratch in
+      let server = try Agent(scratch, .server, settings: "telemetry { prometheus_metrics = true }")
+      try await server.start()
+      let task = #"{"Name": "t", "Driver": "exec", "Config": {"command": "/bin/true"}}"#
+      let groups = (0..<500).map { #"{"Name": "g\#($0)", "Count": 0, "Tasks": [\#(task)]}"# }.joined(separator: ",")
+      for number in 0..<30 {
+        let body = #"{"Job": {"ID": "j\#(number)", "TaskGroups": [\#(groups)]}}"#
+        try #require(try await server.request(.put, "/v1/jobs", body: body).status == .ok)
+      }
+
+      let path = "/v1/metrics" + query
+      var stalled: [HTTPClientResponse] = []
+      for _ in 0..<5 { stalled.append(try await open(path, on: server)) }
+      #expect(stalled.prefix(2).allSatisfy { $0.status == .ok } && stalled.last?.status == .tooManyRequests)
+
+      for response in stalled { for try await _ in response {} }
+      try await until("the readers have made room") { try await open(path, on: server).status == .ok }
+    }
+  }
+
   /// Returns what a path's parameter stands for, by a segment before it.
   private func fill(_ server: Agent) async throws -> [String: String] {
     let worker = try Agent(

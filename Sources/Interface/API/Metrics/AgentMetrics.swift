@@ -1,3 +1,4 @@
+internal import Async
 internal import Client
 internal import HTTP
 internal import Membership
@@ -11,18 +12,46 @@ let metricsRoutes: [Route] = [
     guard !isPrometheus || context.agent.telemetry.servesPrometheus else {
       throw APIError(HTTPStatus(415), "Prometheus is not enabled: set telemetry { prometheus_metrics = true }")
     }
-    var readings: [MetricReading] = await context.metrics(showsCallers: request.allows(.agentRead))
-    readings.removeAll { reading in
-      // Not `map(request.sees)`, which would copy the request for each series.
-      guard let namespace = reading.labels["namespace"] else { return false }
-      return !request.sees(namespace)
-    }
-    if isPrometheus { return .text(prometheusText(readings), headers: ["Content-Type": "text/plain; version=0.0.4"]) }
+    return try await context.metricsAnswers.gathering.take {
+      var readings: [MetricReading] = await context.metrics(showsCallers: request.allows(.agentRead))
+      readings.removeAll { reading in
+        // Not `map(request.sees)`, which would copy the request for each series.
+        guard let namespace = reading.labels["namespace"] else { return false }
+        return !request.sees(namespace)
+      }
 
-    let summary = MetricsSummary(readings)
-    return try request.json(headers: [:]) { summary.write(to: &$0) }
+      let charge = try context.metricsAnswers.charge(series: readings.count)
+      if isPrometheus { return prometheusResponse(prometheusText(readings), charge) }
+
+      let summary = MetricsSummary(readings)
+      return try request.json(headers: [:]) { writer in withExtendedLifetime(charge) { summary.write(to: &writer) } }
+    }
   }
 ]
+
+/// A long text is sent in pieces, so that its charge lasts until its reader has it.
+private func prometheusResponse(_ text: String, _ charge: MetricsAnswers.Charge?) -> HTTPResponse {
+  let headers: HTTPHeaders = ["Content-Type": "text/plain; version=0.0.4"]
+  guard let charge else { return .text(text, headers: headers) }
+
+  let bytes = Array(text.utf8)
+  let pieceBytes = 64 << 10
+  let longestRead: Duration = .seconds(120)
+  let body = HTTPResponse.Body.stream { writer in
+    defer { withExtendedLifetime(charge) {} }
+    let isSent = try await withTimeout(longestRead) {
+      for start in stride(from: 0, to: bytes.count, by: pieceBytes) {
+        try await writer.write(Array(bytes[start...].prefix(pieceBytes)))
+      }
+      return true
+    }
+    guard isSent == true else { throw APIError(.serviceUnavailable, "the answer was read too slowly") }
+  }
+
+  var response = HTTPResponse(headers: headers, body: body)
+  response.isDocument = true
+  return response
+}
 
 private func prometheusText(_ readings: [MetricReading]) -> String {
   PrometheusText.encode(readings + ProcessMetrics.standard().all)
