@@ -17,6 +17,7 @@ import Testing
     ("Drivers/Root/MountTable.swift", "mount table", "it polls the file for changes, and Proc reads it"),
     ("Supervisor/Server/Spares.swift", "mount table", "it compares the file's bytes with earlier ones, unparsed"),
     ("Supervisor/Server/ClientDisks.swift", "mount table", "it reads that of another process, and Proc parses it"),
+    ("Isolation/Root/RunningRoot.swift", "mount table", "it reads that of another process, and Proc parses it"),
     ("Server/Core/NodeVisits.swift", "bare yield", "it works on the core's own thread, which is not of the pool"),
   ]
 
