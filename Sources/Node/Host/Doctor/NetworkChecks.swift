@@ -41,9 +41,8 @@ enum NetworkChecks {
 
   static func forwarding(_ setting: String) -> Finding {
     if setting == "1" { return .ok("forwarding", "net.ipv4.ip_forward is on") }
-    return Finding(
-      .note, "forwarding", "net.ipv4.ip_forward is off; the agent turns it on for the first bridge network",
-      fix: "so that no `sysctl --system` turns it off again, put net.ipv4.ip_forward=1 into /etc/sysctl.d/serai.conf")
+    // Whoever turns it on beforehand makes the host a router, so that is no advice to give.
+    return .ok("forwarding", "net.ipv4.ip_forward is off; the agent turns it on for its bridge alone")
   }
 
   /// Binds the address as the agent would, without listening on it.

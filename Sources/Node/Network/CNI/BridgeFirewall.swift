@@ -225,6 +225,7 @@ final class BridgeFirewall: Sendable {
       let isBusy = !unfinished.isEmpty && extra == nil
       func isObsolete(_ chain: String) -> Bool {
         if obsoleteClosings.contains(chain) { return true }
+        if chain == BridgeRules.separatingChain.name { return settings.allowsRouting }
         return rules.owns(chain) && !unfinished.contains(chain) && !(isBusy && names.owns(chain, .blocking))
       }
       if try iptables.synchronize(set, removing: isObsolete) { changed = true }

@@ -88,6 +88,18 @@ struct BridgeRules {
       chain: chain, rules: rules, entries: ways.map { Chain(.mangle, "FORWARD").inserting($0 + ["-j", chain.name]) })
   }
 
+  static let separatingChain: Chain = .init(.mangle, "CNI-NO-ROUTING")
+
+  /// Drops what is routed from one of these interfaces to another, unless a rule of the host has redirected it.
+  static func separating(_ interfaces: [String]) -> RuleGroup {
+    let rules: [[String]] = interfaces.flatMap { from in
+      interfaces.filter { $0 != from }.map { ["-i", from, "-o", $0, "-j", "DROP"] }
+    }
+    let unasked: [String] = ["-m", "conntrack", "!", "--ctstate", "RELATED,ESTABLISHED,DNAT"]
+    let entry: Rule = Chain(.mangle, "FORWARD").appending(unasked + ["-j", separatingChain.name])
+    return RuleGroup(chain: separatingChain, rules: rules, entries: [entry])
+  }
+
   /// Marks, before DNAT, what is addressed to the subnet itself from outside it. The ports of isolated attachments drop it.
   func markings(bridge: String, subnet: IPNetwork) -> [Rule] {
     let bit: String = "0x" + String(PortFilter.routedMark, radix: 16)

@@ -27,7 +27,7 @@ public final class NetworkManager: Sendable {
     self.settings = settings
     owner = Owner(stateDirectory: settings.stateDirectory)
     store = AttachmentStore(directory: settings.stateDirectory + "/attachments")
-    bridge = BuiltInBridge(settings: settings.bridge, owner: owner, cleanup: cleanup)
+    bridge = BuiltInBridge(settings: settings, owner: owner, cleanup: cleanup)
     firewall = BridgeFirewall(settings: settings, owner: owner, store: store, cleanup: cleanup)
     runner = PluginRunner(settings: settings)
     relays = PortRelays(settings: settings)

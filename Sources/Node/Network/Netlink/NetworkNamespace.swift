@@ -127,10 +127,15 @@ public enum NetworkSysctl {
     if try Files.readText(path) != "\(value)\n" { try Files.writeControl(path, "\(value)") }
   }
 
+  /// Whether the host routes between its interfaces.
+  public static func forwards(_ family: IPAddress.Family) throws(SystemError) -> Bool {
+    try Files.readText("/proc/sys/net/" + (family == .ipv4 ? "ipv4/ip_forward" : "ipv6/conf/all/forwarding")) != "0\n"
+  }
+
   /// Turns on routing between interfaces.
   public static func enableForwarding(_ family: IPAddress.Family) throws(SystemError) {
+    if try forwards(family) { return }
     guard family == .ipv6 else { return try set("ipv4/ip_forward", to: 1) }
-    guard try Files.readText("/proc/sys/net/ipv6/conf/all/forwarding") == "0\n" else { return }
     // A router ignores advertisements unless `accept_ra` is 2, so the host would lose a default route learnt from them.
     let socket = try RouteSocket()
     for route in try socket.routes(.ipv6) where route.destination.prefixLength == 0 {

@@ -136,8 +136,8 @@ import Testing
     #expect(try server.answers(host.remote, at: hidden, 9000))
   }
 
-  @Test(arguments: TestHost.Flavour.allCases) func theUplinkDoesNotLeadToAnotherNode(flavour: TestHost.Flavour) throws {
-    let host = try TestHost(flavour)
+  /// Gives the host a second network, with a machine at 192.168.77.2 that the remote host has a route to.
+  private func addNeighbour(to host: TestHost) throws -> NetworkNamespace {
     let neighbour = try NetworkNamespace.create()
     let hidden = "192.168.77.2"
     try #require(
@@ -146,6 +146,34 @@ import Testing
     try host.shell(
       "ip address add \(hidden)/24 dev eth0; ip link set eth0 up; ip route add default via 192.168.77.1", in: neighbour)
     try host.shell("ip route add \(hidden) via \(TestHost.address)", in: host.remote)
+    return neighbour
+  }
+
+  @Test(arguments: TestHost.Flavour.allCases, [false, true])
+  func theBridgeMakesNoRouterOfAHost(flavour: TestHost.Flavour, wasRouter: Bool) throws {
+    let host = try TestHost(flavour)
+    let neighbour = try addNeighbour(to: host)
+    try host.shell("echo \(wasRouter ? 1 : 0) > /proc/sys/net/ipv4/ip_forward")
+    let agent = host.agent()
+    let task = try agent.attach("task", ports: [9000])
+    let server = try Server(in: neighbour)
+    #expect(try agent.reconcile(live: ["task"]) == ReconcileReport())
+
+    #expect(try server.answers(task.namespace, at: "192.168.77.2", 80))
+    #expect(try Server(in: task.namespace).answers(neighbour, at: "192.168.77.1", 9000))
+    if !wasRouter {
+      #expect(try server.isUnreachable(from: host.remote, at: "192.168.77.2", 80))
+      host.settings.bridge.allowsRouting = true
+      #expect(try host.agent().reconcile(live: ["task"]).problems == [])
+    }
+    #expect(try server.answers(host.remote, at: "192.168.77.2", 80))
+  }
+
+  @Test(arguments: TestHost.Flavour.allCases) func theUplinkDoesNotLeadToAnotherNode(flavour: TestHost.Flavour) throws {
+    let host = try TestHost(flavour)
+    let neighbour = try addNeighbour(to: host)
+    let hidden = "192.168.77.2"
+    try host.shell("echo 1 > /proc/sys/net/ipv4/ip_forward")
     host.settings.bridge.privateInterface = "private"
     let agent = host.agent()
     let task = try agent.attach("task", ports: [9000], on: "192.168.77.1")
