@@ -39,7 +39,7 @@ public struct AllocationUpdateBatch {
         && state.job(allocation.jobKey).map { $0.spec.value.gang == true && !$0.isStopped } == true
       let mayResume: Bool =
         ended && (allocation.isServerTerminal || cause == .timedOut) && allocation.checkpointRule != nil
-      if unhealthy || movesGang || mayResume || ended && Self.needsAnother(allocation, cause) {
+      if unhealthy || movesGang || mayResume || ended && Self.needsAnother(allocation, cause, state) {
         jobs[allocation.jobKey] = .allocFailure
       } else if cause == .succeeded, jobs[allocation.jobKey] == nil, Self.mayHaveAnotherCopy(allocation, state) {
         jobs[allocation.jobKey] = .reconnect
@@ -78,10 +78,13 @@ public struct AllocationUpdateBatch {
   }
 
   /// Whether something is to run where an allocation has ended: it was wanted, and has not done what it was for.
-  private static func needsAnother(_ allocation: StoredAllocation, _ cause: EndCause?) -> Bool {
+  private static func needsAnother(_ allocation: StoredAllocation, _ cause: EndCause?, _ state: StateReader) -> Bool {
     guard allocation.desiredStatus == .run else { return false }
     switch allocation.job.value.type {
-    case .batch, .sysbatch: return cause?.concludesBatchWork != true
+    case .batch, .sysbatch:
+      // An update can have missed it while its node was silent. Without an evaluation the job would now count as complete.
+      let isOutdated: Bool = state.job(allocation.jobKey)?.spec.value.version != allocation.job.value.version
+      return isOutdated || cause?.concludesBatchWork != true
     default: return true
     }
   }

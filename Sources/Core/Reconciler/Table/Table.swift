@@ -178,7 +178,9 @@ extension Goal {
 
     // A node that was away starts afresh when it returns. Its only failure may have been that it sent no report.
     let isAway = holder.isLost || !holder.isReachable
-    if holder.serves || isAway, record.standing == .fallen { record.standing = .sound }
+    // A deadline may have passed only because the leader's clock was ahead.
+    let isStartingAgain = holder.isLive && !holder.isDown && holder.verdict == true
+    if holder.serves || isAway || isStartingAgain, record.standing == .fallen { record.standing = .sound }
     if holder.isLive, holder.isHealthy {
       record.standing = .sound
       if holder.stored?.value.isCanary == false { record.goodVersion = holder.version }

@@ -97,8 +97,13 @@ extension ClusterHistory {
     let wasRemoved: Bool = views(from: lastWanted, to: time).contains {
       $0.job(old.job.id).map { $0.isStopped || $0.count(of: run.start.group) <= run.start.index } ?? true
     }
+    // No view shows a stop that a new version follows at once.
+    let stoppedAt: Milliseconds = min(old.stoppedAt, time)
+    let wasStopped: Bool = steps([.stop], from: horizon(at: stoppedAt), to: stoppedAt).contains { $0.job == old.job.id }
     if excuses(.secondCopy, if: isForked || new.placedBy < old.placedBy) { return false }
-    if excuses(.scaledAway, if: wasRemoved) || wasRestored(from: old.placedAfter, to: time) { return false }
+    if excuses(.scaledAway, if: wasRemoved || wasStopped) || wasRestored(from: old.placedAfter, to: time) {
+      return false
+    }
 
     // Removing `required` from the job is how an operator gives a disk up.
     let isStillRequired = views(from: new.placedBy, to: time).allSatisfy { view in
