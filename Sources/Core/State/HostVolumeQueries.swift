@@ -88,12 +88,13 @@ extension StateReader {
     }
   }
 
-  /// A volume as users see it: unavailable while its node is down or does not offer it.
+  /// A volume as users see it: unavailable while its node is down, does not offer it, or may have an outdated copy.
   public func shown(_ volume: DynamicHostVolume) -> DynamicHostVolume {
     var shown: DynamicHostVolume = volume
     let node: Node? = nodes[volume.nodeID]?.value
     let isOffered: Bool = node?.status == .ready && node?.hostVolumes[volume.name]?.id == volume.id.description
-    if volume.state == DynamicHostVolume.ready, !isOffered { shown.state = DynamicHostVolume.unavailable }
+    let isUsable: Bool = isOffered && doubt(about: volume) == nil
+    if volume.state == DynamicHostVolume.ready, !isUsable { shown.state = DynamicHostVolume.unavailable }
     return shown
   }
 

@@ -148,6 +148,44 @@ import Testing
     }
   }
 
+  @Test func anOlderSnapshotDoesNotUndoARestore() async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await MovingCluster(scratch, volume: Self.open)
+      let user = Operator(agent: cluster.server)
+      let (old, new) = (cluster.path(on: 0), cluster.path(on: 1))
+      try await user.expect("serai volume backup data; serai operator snapshot save night.snap")
+
+      try await cluster.clients[0].kill()
+      try await user.expect("serai volume restore data")
+      try await cluster.clients[0].start()
+      try await user.expect("serai operator snapshot restore night.snap")
+
+      try await cluster.server.submit("writer", Self.writer)
+      try await cluster.server.shows("node \"two\" has a newer copy", in: "volume", "status", "data")
+      try await cluster.server.shows("is unavailable", in: "job", "status", "writer")
+
+      try await user.expect("serai volume recover -node two data")
+      try await until("the job writes") { size(new + "/z") > 0 }
+      #expect(!Files.exists(old + "/z"))
+    }
+  }
+
+  @Test func aRestorePrefersTheVolumesOwnBackupToADeletedTwins() async throws {
+    try await Scratch.with { scratch in
+      let cluster = try await MovingCluster(scratch, volume: Self.open)
+      let user = Operator(agent: cluster.server)
+      try await user.expect("echo own >\(cluster.path(on: 0))/rows; serai volume backup data")
+
+      try await user.expect("sed s/\(cluster.nodes[0])/\(cluster.nodes[1])/ volume.hcl >twin.hcl")
+      try await user.expect("serai volume create twin.hcl")
+      let ids = try await cluster.server.get("/v1/volumes?type=host").arrayValue?.compactMap { $0["ID"]?.stringValue }
+      let twin = try #require(ids?.first { $0 != cluster.id })
+      try await user.expect("serai volume backup \(twin); serai volume delete -type host \(twin)")
+
+      try await user.expect("serai volume restore data >&2; cat \(cluster.path(on: 0))/rows", prints: "own\n")
+    }
+  }
+
   @Test func aVolumeThatJoinsItsBackupIsBackedUpAtOnce() async throws {
     try await Scratch.with { scratch in
       let cluster = try await MovingCluster(scratch)

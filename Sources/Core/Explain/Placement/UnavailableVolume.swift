@@ -13,6 +13,7 @@ extension DynamicHostVolume {
 
     let asCommandTarget = commandTarget(id.description, in: namespace)
     var sentences = [cause(on: own, reader)]
+    if case .unheard = reader.doubt(about: self) { return sentences }
 
     for copy in copies.dropFirst() where copy.condition == .unknown {
       sentences.append("Node \"\(copy.nodeName)\" may have the data, but does not answer: bring it back")
@@ -24,7 +25,7 @@ extension DynamicHostVolume {
     }
 
     // An earlier restore may have left such a copy behind, long ago.
-    let doubt = backup == nil ? "" : ", which may be older than the backup"
+    let doubt = backup == nil || reader.doubt(about: self) != nil ? "" : ", which may be older than the backup"
     for copy in copies where copy.isWhole {
       let age = copy.condition == .withdrawn ? "the copy from before a move" : "a copy"
       sentences.append(
@@ -41,9 +42,18 @@ extension DynamicHostVolume {
   private func cause(on copy: DataCopy, _ reader: StateReader) -> String {
     let node = "node \"\(copy.nodeName)\""
 
+    func name(_ id: Identifier) -> String { reader.node(id)?.value.name ?? id.description }
+
     if let note = copy.handOver {
-      let receiver = reader.node(note.nodeID)?.value.name ?? note.nodeID.description
-      return "The servers have it on \(node), which has handed it to node \"\(receiver)\""
+      return "The servers have it on \(node), which has handed it to node \"\(name(note.nodeID))\""
+    }
+
+    switch reader.doubt(about: self) {
+    case .unheard(let other):
+      return "The servers were restored, and wait until node \"\(name(other))\" has said what it has, or is down"
+    case .newerCopy(let other):
+      return "The restored servers have it on \(node), but node \"\(name(other))\" has a newer copy"
+    case nil: break
     }
 
     switch copy.condition {

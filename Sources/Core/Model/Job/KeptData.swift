@@ -62,4 +62,8 @@ extension TaskGroup {
 extension Node {
   /// The attribute that has the type of a host volume's file system, if that is a network file system.
   public static func networkAttribute(ofVolume name: String) -> String { "unique.host_volume.\(name).network_fs" }
+
+  /// The attribute that tells two copies of a `mkdir` volume apart: the leader's time, in nanoseconds, when the node got its
+  /// copy, or an operator chose it.
+  public static func sinceAttribute(ofVolume name: String) -> String { "unique.host_volume.\(name).since" }
 }

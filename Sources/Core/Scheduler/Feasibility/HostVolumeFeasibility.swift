@@ -115,6 +115,31 @@ extension SchedulingRun {
     return (excluded, decisive)
   }
 
+  /// How metrics name a node of `nodesWithDoubtedVolumes`.
+  static var doubtedVolume: String { "host volume may be out of date" }
+
+  /// The nodes on which an instance would get a volume that a restored snapshot has put in doubt.
+  func nodesWithDoubtedVolumes(of group: TaskGroup, index: Int) -> Set<Identifier> {
+    guard state.restoredAt > 0 else { return [] }
+
+    let names = group.volumes.values.filter { $0.type != "csi" }.map { $0.source(forAllocation: index) }
+    return Set(names.flatMap { state.doubts(aboutVolumesNamed: $0).keys })
+  }
+
+  /// Removes those nodes for all of the requests, which share their candidates.
+  /// - Returns: the nodes, for the figures of the placement.
+  func excludeByDoubts(_ candidates: inout [Int32], for requests: [PlacementRequest], of group: TaskGroup)
+    -> [(slot: Int, reason: String)]
+  {
+    let asking = group.volumes.values.contains(where: \.perAlloc) ? requests[...] : requests.prefix(1)
+    let doubted = Set(asking.flatMap { nodesWithDoubtedVolumes(of: group, index: $0.nameIndex) })
+    guard !doubted.isEmpty else { return [] }
+
+    let excluded = candidates.filter { doubted.contains(columns.ids[Int($0)]) }
+    candidates.removeAll { doubted.contains(columns.ids[Int($0)]) }
+    return excluded.map { (Int($0), Self.doubtedVolume) }
+  }
+
   /// The volumes that other instances had while this one ran on another of the same name. An instance that has lost its own
   /// volume waits for a new one, and does not start on the files of a running replica.
   private func claimsOfPeers(on volume: VolumeRequest, besides request: PlacementRequest, of group: TaskGroup)

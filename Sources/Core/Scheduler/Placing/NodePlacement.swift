@@ -10,9 +10,10 @@ struct NodePlacement {
   private var powers: PowerCache = .init()
   /// By version.
   private var requirements: [UInt64?: GroupRequirement] = [:]
+  private var doubtedNodes: [UInt64?: Set<Identifier>] = [:]
   /// The plan's placements that are of this group. They get their metric when all counts are known.
   private var placed: [Int] = []
-  /// The nodes that lack capacity or a CSI volume, with what was to run there.
+  /// The nodes that lack capacity or a volume, with what was to run there.
   private var waiting: [(slot: Int, request: PlacementRequest, lacksVolume: Bool)] = []
   /// Sysbatch runs that were cut short, and that another node with the same distinct values may make up for.
   private var cutShort: [StoredAllocation]?
@@ -50,6 +51,13 @@ struct NodePlacement {
     {
       hasMetDistinctRule = true
       return ruleOut(reason)
+    }
+
+    let doubted = doubtedNodes[job.version] ?? run.nodesWithDoubtedVolumes(of: group, index: request.nameIndex)
+    doubtedNodes[job.version] = doubted
+    if doubted.contains(node.value.id) {
+      counts.exhaust(SchedulingRun.doubtedVolume, slot)
+      return waiting.append((slot, request, lacksVolume: true))
     }
 
     let predecessor = request.inherits ? request.previous : nil

@@ -151,7 +151,8 @@ extension SchedulingRun {
     if let target = onlyNode(for: requests[0], of: group) { candidates.removeAll { columns.ids[Int($0)] != target } }
     if let allowed = requests[0].allowedNodes { candidates.removeAll { !allowed.contains(columns.ids[Int($0)]) } }
     let unclaimed = excludeByClaims(&candidates, for: requests[0], of: group)
-    let withoutVolume = unclaimed.nodes + excludeByCSIVolumes(&candidates, for: requests[0], of: group)
+    let doubted = excludeByDoubts(&candidates, for: requests, of: group)
+    let withoutVolume = unclaimed.nodes + doubted + excludeByCSIVolumes(&candidates, for: requests[0], of: group)
     let owners = absentOwners(before: first, of: group, named: name)
     let ownersSlots = owners.keys.compactMap { columns.slot(of: $0) }.sorted()
     let excluded = withoutVolume + excludeByPorts(&candidates, of: owners, requirement.network)

@@ -132,7 +132,8 @@ extension WaitQueue {
     case .node(let node), .nodeRemoved(let node):
       shares.forgetCapacity()
       effects.outdatesProspects = true
-      if node.value.hasCSIPlugins { effects.events.insert(.volumesChanged) }
+      // After a restore, one node's word can end the doubt about another node's volume.
+      if node.value.hasCSIPlugins || state.restoredAt > 0 { effects.events.insert(.volumesChanged) }
 
     case .row(let row):
       switch row.table {

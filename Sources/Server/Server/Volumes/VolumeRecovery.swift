@@ -105,7 +105,7 @@ extension HostVolumeEndpoints {
     guard state.restoredAt > 0 else { return }
 
     let nodes = state.nodes.map(\.value.value).filter { node in
-      Self.mayHaveUnlistedVolumes(node, restoredAt: state.restoredAt) || offersUnknownVolume(node, named: new.name)
+      !state.hasToldOfVolumes(node) || offersUnknownVolume(node, named: new.name)
     }
 
     let objections = await withTaskGroup(of: String?.self) { group in
@@ -116,11 +116,6 @@ extension HostVolumeEndpoints {
       return found
     }
     if let objection = objections.min() { throw ServerError(.conflict, objection) }
-  }
-
-  /// Whether a node's record may still be the snapshot's, which lacks newer volumes.
-  private static func mayHaveUnlistedVolumes(_ node: Node, restoredAt: UInt64) -> Bool {
-    node.createIndex < restoredAt && node.attributes[DataCopyRequest.restoreAttribute] != String(restoredAt)
   }
 
   private func offersUnknownVolume(_ node: Node, named name: String) -> Bool {
@@ -194,7 +189,7 @@ extension HostVolumeEndpoints {
   /// - Returns: its path.
   private func offer(_ copy: DataCopy, of volume: DynamicHostVolume) async throws(ServerError) -> String {
     try Self.requireFreeName(of: volume, on: copy.nodeID, reader)
-    if copy.condition == .complete, reader.nodes(offering: volume).contains(copy.nodeID) { return copy.path }
+    if copy.condition == .complete, reader.nodes(offering: volume) == [copy.nodeID] { return copy.path }
 
     var wanted = volume
     wanted.nodeID = copy.nodeID
@@ -202,7 +197,11 @@ extension HostVolumeEndpoints {
   }
 
   private func path(after method: String, of volume: DynamicHostVolume) async throws(ServerError) -> String {
-    let outcome = try await ask(method, about: volume)
+    // This makes it the newest copy, which ends any `VolumeDoubt`.
+    var chosen = volume
+    chosen.modifyTime = now.nanoseconds
+
+    let outcome = try await ask(method, about: chosen)
     guard outcome.error.isEmpty else { throw ServerError(.conflict, outcome.error) }
     return outcome.hostPath
   }

@@ -118,6 +118,7 @@ final class SimulatedAgent {
   private func sync() {
     let isRolledBack: Bool = restoredAt != world.committed.restoredAt
     restoredAt = world.committed.restoredAt
+    if isRolledBack, world.scenario.cluster.hasBackups { worker.noteRestore(at: restoredAt) }
 
     let all: [Shared<StoredAllocation>] = world.committed.allocations(onNode: worker.id)
     let changed: [Allocation] = all.filter { isRolledBack || received[$0.value.id] != $0.value.allocModifyIndex }

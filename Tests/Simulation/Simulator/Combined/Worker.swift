@@ -114,6 +114,8 @@ final class Worker {
     registration.nodeResources?.disk.diskMB = Int64(cluster.disk - (volume == nil ? 0 : cluster.volumeSize))
   }
 
+  func noteRestore(at index: UInt64) { registration.attributes[DataCopyRequest.restoreAttribute] = String(index) }
+
   func startAgent() {
     agentStarts += 1
     let agent: SimulatedAgent = .init(on: self, epoch: agentStarts)

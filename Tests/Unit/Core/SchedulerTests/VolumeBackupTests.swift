@@ -131,6 +131,18 @@ import Testing
     #expect(try site.begin(volume.id).target == site.nodes[3 - holder])
   }
 
+  @Test mutating func aRestoreGoesWhereTheJobCanRunWithAllItsVolumes() throws {
+    try site.create("journal")
+    try site.change(node: site.nodes[1]) { $0.meta["backups"] = "only" }
+    try site.run("db", with: ["data", "journal"]) { $0.constraints = [makeConstraint("${meta.backups}", "!=", "only")] }
+    addBackup(on: 1, minute: 0)
+    try site.cluster.apply(.hostVolumeChange(HostVolumeChange(volume, entering: nil)))
+    try site.cluster.setStatus(site.nodes[0], .down)
+
+    let node = try site.dryRun.node(restoring: volume.backups[0], of: volume, asked: nil, region: "global")
+    #expect(node == site.nodes[2])
+  }
+
   @Test mutating func aThirdNodeGetsABackupBeforeTheVolumeJoinsItsBackups() throws {
     addBackup(on: 1, minute: 0)
     #expect(site.reader.needsBackup(volume, beforeMovingTo: site.nodes[1]))

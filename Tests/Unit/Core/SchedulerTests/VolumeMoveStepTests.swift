@@ -75,6 +75,20 @@ import Testing
     #expect((site.live("db").map(\.id) != old) == hasSwitched)
   }
 
+  @Test func aGroupThatIsRenamedDuringTheCopyIsPreparedOnTheTarget() throws {
+    var job = try site.run("db", with: ["data"])
+    let move = try site.begin(data)
+    job.taskGroups[0].name = "renamed"
+    try site.cluster.run(job)
+
+    try site.prepare("db")
+    try site.cluster.evaluate("db")
+    try site.endStopped("db")
+    try site.cluster.settle("db", healthy: true)
+    try site.enter(.waiting, move)
+    #expect(site.standbys("db").map(\.nodeID) == [move.target] && site.standbys("db").map(\.groupName) == ["renamed"])
+  }
+
   @Test func anUpdateDoesNotWaitForTheCopy() throws {
     let job = try site.run("db", with: ["data"])
     let move = try site.begin(data)

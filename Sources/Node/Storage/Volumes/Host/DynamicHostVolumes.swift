@@ -103,6 +103,9 @@ package actor DynamicHostVolumes {
   package func describe(_ node: inout Node) {
     let unusable = Set(problems.keys.map(\.description))
     node.hostVolumes = offered(beside: node.hostVolumes).filter { !unusable.contains($0.value.id) }
+    for volume in volumes.values where volume.isMovable && node.hostVolumes[volume.name]?.id == volume.id.description {
+      node.attributes[Node.sinceAttribute(ofVolume: volume.name)] = String(volume.modifyTime)
+    }
     for (name, version) in pluginVersions { node.attributes[HostVolumeRPC.attribute(ofPlugin: name)] = version }
     node.attributes[BackupManifest.attribute] = "true"
     if settings.areCollectedWithNode { node.attributes[HostVolumeRPC.collectionAttribute] = "true" }
@@ -172,6 +175,8 @@ package actor DynamicHostVolumes {
     }
     var volume: DynamicHostVolume = wanted
     (volume.hostPath, volume.capacityBytes) = (outcome.hostPath, outcome.capacityBytes)
+    // New settings do not make the data newer than another node's copy.
+    volume.modifyTime = stored?.modifyTime ?? wanted.modifyTime
     try await keep(volume)
     return outcome
   }
