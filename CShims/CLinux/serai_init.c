@@ -375,23 +375,6 @@ static HERE void stay_beside_task(void) {
   ATTEND(NO_CHILD, 1l);
 }
 
-// The bytes of all arguments, which execve has put one after the other.
-static HERE long size_of_arguments(char **argv, long count) {
-  const volatile char *end = argv[count - 1];
-  while (*end) end++;
-  return end + 1 - argv[0];
-}
-
-// Moves the arguments to `room`, and leaves zeros where /proc/1/cmdline reads them.
-static HERE void move_arguments(char **argv, long count, char *room, long size) {
-  volatile char *first = argv[0];
-  for (long index = 0; index < size; index++) {
-    room[index] = first[index];
-    first[index] = 0;
-  }
-  for (long index = 0; index < count; index++) argv[index] = room + (argv[index] - first);
-}
-
 __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *stack) {
   long count = stack[0];
   char **argv = (char **)(stack + 1);
@@ -432,10 +415,10 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *
   if (inContainer) call6(__NR_pipe2, (long)gate, O_CLOEXEC_, 0, 0, 0);
 
   // The task can run before this stack is gone. A start script that looks for its own program with `pgrep -f` would find us.
-  if (!inContainer) {
-    long size = size_of_arguments(argv, count);
-    move_arguments(argv, count, __builtin_alloca(size), size);
-  }
+  // Without the zero that ends the last argument, the kernel shows only the first in /proc/1/cmdline, as for setproctitle(3).
+  volatile char *argumentsEnd = argv[count - 1];
+  while (*argumentsEnd) argumentsEnd++;
+  if (!inContainer) *argumentsEnd = ' ';
 
   long child = call6(__NR_clone, SIGCHLD_, 0, 0, 0, 0);
   if (child == 0) {
@@ -447,6 +430,7 @@ __attribute__((visibility("hidden"))) HERE _Noreturn void serai_init_main(long *
       call6(__NR_close, gate[1], 0, 0, 0, 0);
       call6(__NR_read, gate[0], (long)&own, 1, 0, 0);
     } else {
+      *argumentsEnd = 0;
       call6(__NR_setsid, 0, 0, 0, 0, 0);
     }
     execute(argv + 1, envp, SERAI_INIT_REPORT_FD);
