@@ -61,6 +61,13 @@ public struct RunningAssembly {
     for change in changes {
       let place = try writable.descriptor.open(beneath: "." + change.directory, [.path, .directory])
       do throws(SystemError) {
+        if case .link = change.old, let link = change.link {
+          // The host may have switched its link atomically, so the name must never be missing.
+          let temporary = ".serai-\(UInt64.random(in: 0...UInt64.max))"
+          try place.makeSymbolicLink(temporary, to: link)
+          try place.rename(temporary, to: change.name)
+          continue
+        }
         if let old = change.old { try place.remove(change.name, directory: old == .directory) }
         if let link = change.link { try place.makeSymbolicLink(change.name, to: link) }
       } catch {
