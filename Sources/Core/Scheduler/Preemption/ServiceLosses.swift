@@ -20,16 +20,18 @@ struct ServiceLosses {
     preempted[Group(job: victim.jobKey, name: victim.groupName), default: 0] += 1
   }
 
-  /// 0 if an allocation's group is whole or no service, 1 to 4 by the quarters that it lacks, and 5 for its last instance.
+  /// 5 for the last instance of a service's group, otherwise 0 to 4 by the quarters that the group lacks. 0 for other jobs.
   func level(of allocation: StoredAllocation, _ state: StateReader) -> Int {
     guard allocation.job.value.type ?? .service == .service, let job = state.job(allocation.jobKey) else { return 0 }
 
-    // The victims of earlier plans are queued, unless they have found another node.
     let name = allocation.groupName
-    let missing = preempted[Group(job: allocation.jobKey, name: name), default: 0] + job.queued[name, default: 0]
-    guard missing > 0 else { return 0 }
-
     let count = job.spec.value.taskGroups.first { $0.name == name }?.count ?? 1
+    let groups = state.activity[allocation.jobKey]?.groups ?? []
+    let up = groups.filter { $0.name == name }.reduce(0) { $0 + Int($1.running + $1.starting) }
+
+    // The victims of earlier plans are queued while they still run. A crashed instance is not queued during its delay.
+    let absent = max(job.queued[name, default: 0], count - up)
+    let missing = preempted[Group(job: allocation.jobKey, name: name), default: 0] + absent
     return missing >= count - 1 ? Self.levels + 1 : (missing * Self.levels + count - 1) / count
   }
 }

@@ -227,7 +227,21 @@ import Testing
     #expect(victims(try cluster.run(urgent), cluster) == ["a", "a", "a"])
   }
 
-  @Test func theProgressDeadlineBeginsWhenTheVictimHasEnded() throws {
+  @Test(arguments: [1, 2]) func aServicesLastInstanceGoesAfterThoseOfAWholeOne(count: Int) throws {
+    var cluster = Cluster()
+    try cluster.addNodes(1)
+    try cluster.allowPreemption()
+    try cluster.run(makeJob("last", count: count, cpu: 500) { $0.priority = 20 })
+    try cluster.run(makeJob("whole", count: 3, cpu: 900) { $0.priority = 20 })
+    for job in ["last", "whole"] { try cluster.settle(job) }
+    if count > 1 { try cluster.report(try #require(cluster.running("last").first).id, .failed) }
+
+    // Stopping the last instance would free just what is missing.
+    let urgent = makeJob("urgent", count: 1, cpu: 1_100) { $0.priority = 80 }
+    #expect(victims(try cluster.run(urgent), cluster) == ["whole"])
+  }
+
+  @Test(arguments: [false, true]) func theProgressDeadlineBeginsWhenTheVictimHasEnded(wasStopped: Bool) throws {
     var cluster = Cluster()
     try cluster.addNodes(1)
     try cluster.allowPreemption()
@@ -241,7 +255,9 @@ import Testing
       group.update?.maxParallel = 1
       group.update?.progressDeadline = .minutes(10)
     }
-    try #require(victims(try cluster.run(urgent), cluster) == ["slow"])
+    if wasStopped { try cluster.stop("slow") }
+    try #require(victims(try cluster.run(urgent), cluster) == (wasStopped ? [] : ["slow"]))
+    try #require(cluster.allocations("urgent").map(\.startsAfter) == [[victim.id]])
 
     func failure(after minutes: Int64) throws -> Bool {
       cluster.now = cluster.now + .minutes(minutes)
