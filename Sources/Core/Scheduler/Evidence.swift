@@ -27,9 +27,19 @@ package struct Evidence {
 
     // Until its adoption, any allocation that has ended by itself may be the last of its instance.
     guard let records = job.records else { return !allocation.isServerTerminal && allocation.nextAllocation.isNone }
+    if mayHaveChangedData(allocation, records) { return true }
+
     return records.places(of: allocation, in: job.spec.value).contains { group, place in
       records.groups[group]?.instances[place]?.value.allocations.contains(allocation.id) == true
     }
+  }
+
+  /// A failed version's last writer keeps its data from an older version, also after its instance was scaled away.
+  private func mayHaveChangedData(_ allocation: StoredAllocation, _ records: JobRecords) -> Bool {
+    guard allocation.nextAllocation.isNone, !allocation.isStandby, allocation.group?.writesLastingData == true,
+      let proven = records.groups[allocation.groupName]?.rollout.proven, allocation.version > proven
+    else { return false }
+    return state.latestDeployment(ofJob: allocation.jobKey)?.value.status == .failed
   }
 
   /// The evaluations of a batch job's current version say that the job has been scheduled.

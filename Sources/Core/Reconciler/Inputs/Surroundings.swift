@@ -11,7 +11,7 @@ package protocol Surroundings: AnyObject {
   func copy(_ id: Identifier, in group: TaskGroup) -> Copy?
 
   /// The version that has last written to the data of an index. That data can outlast the instance's record.
-  func lastWriter(ofIndex index: Int, in group: TaskGroup) -> Shared<Job>?
+  func lastWriter(at place: Instance.Place, in group: TaskGroup) -> Shared<Job>?
 
   /// When the last allocation that this one has preempted ended, or now if one has yet to. Nil without any.
   func endOfVictims(of allocation: StoredAllocation) -> Timestamp?

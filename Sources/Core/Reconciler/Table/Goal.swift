@@ -129,7 +129,7 @@ package final class Goal {
       isOnEveryNode ? member.record.goodVersion.map { max($0, rollout.proven ?? 0) } : member.record.goodVersion
     guard let known = version(good) ?? version(rollout.proven) else { return (spec, false) }
 
-    let last = (member.holder ?? member.away.last)?.job ?? world.lastWriter(ofIndex: member.place.index, in: group)
+    let last = (member.holder ?? member.away.last)?.job ?? world.lastWriter(at: member.place, in: group)
     if let last, last.value.version ?? 0 > known.value.version ?? 0,
       self.group(in: last.value)?.writesLastingData == true, differ(last.value, from: known.value)
     {

@@ -40,14 +40,13 @@ final class JobSurroundings: Surroundings {
     return found
   }
 
-  func lastWriter(ofIndex index: Int, in group: TaskGroup) -> Shared<Job>? {
-    state.lastWriter(ofIndex: index, in: group, of: key)?.job
+  func lastWriter(at place: Instance.Place, in group: TaskGroup) -> Shared<Job>? {
+    state.lastWriter(at: place, in: group, of: key)?.job
   }
 
   func endOfVictims(of allocation: StoredAllocation) -> Timestamp? {
-    let victims = allocation.startsAfter.compactMap { state.allocation($0)?.value }.filter {
-      $0.desiredStatus == .evict
-    }
+    // The other members of a victim's gang are merely stopped.
+    let victims = allocation.startsAfter.compactMap { state.allocation($0)?.value }.filter { $0.jobKey != key }
     return victims.map { $0.isClientTerminal ? $0.modifyTime : now }.max()
   }
 

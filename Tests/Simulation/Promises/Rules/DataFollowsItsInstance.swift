@@ -53,7 +53,8 @@ extension ClusterHistory {
 
       // A canary that was never promoted has had only its own disk.
       if between.isCanary { return false }
-      if between.node != old.first.node, wasLost(old.first.node, from: placed, to: placed) { return true }
+      let ended: Milliseconds = max(min(life.stoppedAt, time), placed)
+      if between.node != old.first.node, wasLost(old.first.node, from: placed, to: ended) { return true }
 
       return between.node != new.first.node
         && (shape(of: new.job).disk == .sticky || wasLost(between.node, from: new.placedAfter, to: time))

@@ -258,9 +258,10 @@ import Testing
   }
 
   /// Version 0 has worked. Version 1 has other tasks and this source, and its deployment has failed.
-  private func failedUpdate(source: String) throws -> Cluster {
+  private func failedUpdate(source: String, type: JobType = .service) throws -> Cluster {
     var cluster = try cluster()
     var service = job()
+    service.type = type
     service.editGroup { group in
       group.update = UpdateStrategy()
       group.update?.maxParallel = 1
@@ -294,6 +295,26 @@ import Testing
       try cluster.settle("a")
     }
     #expect(cluster.running("a").sorted { $0.nameIndex < $1.nameIndex }.map(\.version) == [1, 0])
+  }
+
+  @Test(arguments: [JobType.service, .system]) func aCollectionHandsNoDataToAnOlderVersion(type: JobType) throws {
+    var cluster = try failedUpdate(source: "data", type: type)
+    let before = cluster.running("a").sorted { $0.nodeID < $1.nodeID }
+    try #require(before.count { $0.version == 1 } == 1)
+
+    var scaled = try #require(cluster.reader.job(key)).spec.value
+    for count in [0, 1] {
+      let evidence = Evidence(in: cluster.reader)
+      var reaping = Reaping()
+      reaping.allocations = cluster.allocations("a").filter { $0.isClientTerminal && !evidence.includes($0) }.map(\.id)
+      try cluster.apply(.reaping(reaping))
+
+      scaled.editGroup { $0.count = count }
+      try cluster.run(scaled)
+      try cluster.settle("a")
+      try cluster.evaluate("a")
+    }
+    #expect(cluster.running("a").sorted { $0.nodeID < $1.nodeID }.map(\.version) == before.map(\.version))
   }
 
   @Test func aPeriodicLaunchWaitsForTheVolumeOfTheLaunchBefore() throws {
