@@ -19,10 +19,9 @@ extension StateReader {
     var copies: [Identifier: [(node: Identifier, since: Int64?)]] = [:]
     for (id, record) in nodes {
       let node = record.value
-      // A node without backups cannot have been the target of a restore.
-      if node.status == .ready, node.attributes[BackupManifest.attribute] != nil, !hasToldOfVolumes(node) {
-        unheard = id
-      }
+      // A node without backups cannot have been the target of a restore. One whose replacement is on hold may only be booting.
+      let isExpected = node.status == .ready || node.status == .initializing
+      if isExpected, node.attributes[BackupManifest.attribute] != nil, !hasToldOfVolumes(node) { unheard = id }
 
       guard let volume = node.hostVolumes[name].flatMap({ Identifier($0.id) }) else { continue }
       copies[volume, default: []].append((id, node.attributes[Node.sinceAttribute(ofVolume: name)].flatMap(Int64.init)))
@@ -42,6 +41,16 @@ extension StateReader {
 
   package func doubt(about volume: DynamicHostVolume) -> VolumeDoubt? {
     volume.createIndex < restoredAt ? doubts(aboutVolumesNamed: volume.name)[volume.nodeID] : nil
+  }
+
+  /// The volumes that a node other than their recorded one offers.
+  package var volumesWithUnrecordedCopies: Set<Identifier> {
+    var found: Set<Identifier> = []
+    for (node, record) in nodes {
+      let offered = record.value.hostVolumes.values.compactMap { Identifier($0.id) }
+      found.formUnion(offered.filter { hostVolumes[$0].map { $0.value.nodeID != node } == true })
+    }
+    return found
   }
 
   /// False while a node's record may still be the snapshot's, which lacks what the node has got since.

@@ -148,25 +148,37 @@ import Testing
     }
   }
 
-  @Test func anOlderSnapshotDoesNotUndoARestore() async throws {
+  /// - Parameter isBackFirst: whether the old node returns before the snapshot is restored. Otherwise it returns last.
+  @Test(arguments: [false, true]) func anOlderSnapshotDoesNotUndoARestore(isBackFirst: Bool) async throws {
     try await Scratch.with { scratch in
       let cluster = try await MovingCluster(scratch, volume: Self.open)
-      let user = Operator(agent: cluster.server)
+      let server = cluster.server
+      let user = Operator(agent: server)
       let (old, new) = (cluster.path(on: 0), cluster.path(on: 1))
+      try await server.submit("writer", Self.writer)
+      let first = try await server.allocation(of: "writer", being: "running").id
       try await user.expect("serai volume backup data; serai operator snapshot save night.snap")
 
+      try await server.stop("writer")
       try await cluster.clients[0].kill()
       try await user.expect("serai volume restore data")
-      try await cluster.clients[0].start()
+      if isBackFirst { try await cluster.clients[0].start() }
       try await user.expect("serai operator snapshot restore night.snap")
+      let (oldSize, newSize) = (size(old + "/z"), size(new + "/z"))
 
-      try await cluster.server.submit("writer", Self.writer)
-      try await cluster.server.shows("node \"two\" has a newer copy", in: "volume", "status", "data")
-      try await cluster.server.shows("is unavailable", in: "job", "status", "writer")
+      try await server.shows("node \"two\" has a newer copy", in: "volume", "status", "data")
+      try await until("the snapshot's allocation is stopped") {
+        try await server.get("/v1/allocation/\(first)")["DesiredStatus"] == "stop"
+      }
+      if !isBackFirst { try await cluster.clients[0].start() }
+      try await server.shows("is unavailable", in: "job", "status", "writer")
+      try await user.expect("serai volume export data data.tar", code: 1, says: "is unavailable")
 
-      try await user.expect("serai volume recover -node two data")
-      try await until("the job writes") { size(new + "/z") > 0 }
-      #expect(!Files.exists(old + "/z"))
+      try await until("the old node has ended it") {
+        try await user.shell("serai volume recover -node two data").code == 0
+      }
+      try await until("the job writes") { size(new + "/z") > newSize }
+      #expect(size(old + "/z") == oldSize)
     }
   }
 

@@ -37,7 +37,9 @@ import Testing
       for remedy in ["serai volume recover -empty data", "tar -C away -c . | serai volume import data -"] {
         try await user.expect("seq 999 | serai volume import data -", code: 1)
         try await until("the import has failed") { try await cluster.volume()["State"] == "unavailable" }
-        try await user.expect("serai volume export data backup.tar", code: 1, says: "lacks its data")
+        try await user.expect("serai volume export data backup.tar", code: 1, says: "is unavailable")
+        let export = "/v1/client/volume/\(cluster.id)/export?node_id=\(cluster.nodes[0])"
+        try await user.expect("serai operator api '\(export)' | grep -aq 'lacks its data'")
         try await user.expect(remedy)
         try await until("the volume is ready") { try await cluster.volume()["State"] == "ready" }
       }

@@ -19,13 +19,14 @@ extension DynamicHostVolume {
       sentences.append("Node \"\(copy.nodeName)\" may have the data, but does not answer: bring it back")
     }
 
-    let backup = backups.last { !$0.isReplacedData }
+    // With two whole copies to choose from, a backup would only lose data.
+    let backup = reader.doubt(about: self) == nil ? backups.last { !$0.isReplacedData } : nil
     if let backup {
       sentences.append("To go back to the backup of \(backup.time), run `serai volume restore \(asCommandTarget)`")
     }
 
     // An earlier restore may have left such a copy behind, long ago.
-    let doubt = backup == nil || reader.doubt(about: self) != nil ? "" : ", which may be older than the backup"
+    let doubt = backup == nil ? "" : ", which may be older than the backup"
     for copy in copies where copy.isWhole {
       let age = copy.condition == .withdrawn ? "the copy from before a move" : "a copy"
       sentences.append(
@@ -50,7 +51,8 @@ extension DynamicHostVolume {
 
     switch reader.doubt(about: self) {
     case .unheard(let other):
-      return "The servers were restored, and wait until node \"\(name(other))\" has said what it has, or is down"
+      return "The servers were restored, and wait until node \"\(name(other))\" has said what it has, or is down. "
+        + "If it is gone, `serai node end-hold` ends the wait"
     case .newerCopy(let other):
       return "The restored servers have it on \(node), but node \"\(name(other))\" has a newer copy"
     case nil: break

@@ -101,8 +101,13 @@ extension HostVolumeChange {
     let bytes = volume.geometry.map { Int64(clamping: $0.imageBytes) } ?? transfer.restoring?.sizeBytes ?? 0
     self.volume?.transfer?.sizeMB = Int(max(bytes, 0) >> 20) + 1
     self.volume?.state = DynamicHostVolume.unavailable
+    replaceUsers(of: volume, state, random: &random)
+  }
 
-    // This includes allocations on a node that is cut off, which must not go on when it returns.
+  /// This includes allocations on a node that is cut off, which must not go on when it returns.
+  package mutating func replaceUsers(
+    of volume: DynamicHostVolume, _ state: StateReader, random: inout some RandomNumberGenerator
+  ) {
     let users = state.allocations(using: volume).map(\.value).filter { !$0.isServerTerminal }
     guard !users.isEmpty else { return }
 

@@ -48,7 +48,7 @@ extension HostVolumeEndpoints {
 
     try Self.requireFreeName(of: volume, on: volume.nodeID, reader)
 
-    let path = try await path(after: HostVolumeRPC.startAfresh, of: volume)
+    let path = try await path(after: HostVolumeRPC.startAfresh, of: chosenNow(volume))
     logger.warn("a host volume starts afresh, without its data", ["volume_id": "\(id)"])
     return try await record(volume, on: volume.nodeID, at: path, replacing: volume)
   }
@@ -66,11 +66,31 @@ extension HostVolumeEndpoints {
       throw ServerError(.invalid, "the plugin mkdir has not made volume \"\(volume.name)\", so it has no other copies")
     }
     if volume.move?.phase.isReversible != false { try Self.requireSettled(volume) }
-    try Self.requireUnused(volume, reader)
+    try Self.requireLeft(volume, reader)
 
-    let path = try await offer(copy, of: volume)
+    let path = try await offer(copy, of: chosenNow(volume))
     if volume.nodeID != node { volume = try await withdraw(volume) }
     return try await record(volume, on: node, at: path, replacing: volume)
+  }
+
+  /// The record that makes a node's copy the newest, which ends any `VolumeDoubt`.
+  private func chosenNow(_ volume: DynamicHostVolume) -> DynamicHostVolume {
+    var chosen = volume
+    chosen.modifyTime = now.nanoseconds
+    return chosen
+  }
+
+  /// Users that have been told to go are not awaited on a node that is away. They can reach only that node's copy.
+  private static func requireLeft(_ volume: DynamicHostVolume, _ state: StateReader) throws(ServerError) {
+    let isAway = state.node(volume.nodeID)?.value.status != .ready
+    if !isAway || hasStayingUser(volume, state) { try requireUnused(volume, state) }
+  }
+
+  private static func hasStayingUser(_ volume: DynamicHostVolume, _ state: StateReader) -> Bool {
+    state.allocations(using: volume).contains { user in
+      let request = user.value.desiredTransition
+      return !user.value.isServerTerminal && (request.migrate != true || request.prepare == true)
+    }
   }
 
   private func recordForgotten(_ copy: DataCopy, namespace: String) async throws(ServerError) -> DynamicHostVolume {
@@ -88,7 +108,7 @@ extension HostVolumeEndpoints {
   private func withdraw(_ seen: DynamicHostVolume) async throws(ServerError) -> DynamicHostVolume {
     _ = try await core.propose { state throws(ServerError) in
       guard state.hostVolumes[seen.id]?.value == seen else { throw VolumeMoveEndpoints.overtaken }
-      try Self.requireUnused(seen, state)
+      try Self.requireLeft(seen, state)
 
       var change = HostVolumeChange(seen, entering: nil)
       change.volume?.state = DynamicHostVolume.unavailable
@@ -144,13 +164,17 @@ extension HostVolumeEndpoints {
       + "and then use it or delete it"
   }
 
-  /// The leader's loop. It looks for the volumes that their recorded nodes do not offer.
+  /// The leader's loop. It looks for the volumes that their recorded nodes do not offer, and for outdated copies in use.
   func keepAdoptingVolumes() async {
     @Sendable func sought(_ state: StateReader) -> [DynamicHostVolume] {
-      state.hostVolumes.map(\.value.value).filter { volume in
+      // This runs at each change of a node, and finding a doubt reads all nodes.
+      let strays = state.volumesWithUnrecordedCopies
+
+      return state.hostVolumes.map(\.value.value).filter { volume in
         // A restored move in any other phase is undone first.
         let isSettled = volume.move == nil || volume.move?.phase == .finishing
-        return isSettled && volume.createIndex < state.restoredAt && volume.isMovable && state.isMissing(volume)
+        guard isSettled, volume.createIndex < state.restoredAt, volume.isMovable else { return false }
+        return state.isMissing(volume) || strays.contains(volume.id) && Self.isUsedWhileOutdated(volume, state)
       }
     }
 
@@ -163,10 +187,32 @@ extension HostVolumeEndpoints {
       guard reader.restoredAt > 0 else { continue }
 
       let volumes = sought(await reader(watching: watched, deadline: now + .hours(1)) { !sought($0).isEmpty })
-      for volume in volumes { await adopt(volume) }
+      for volume in volumes {
+        if reader.isMissing(volume) { await adopt(volume) } else { await stopUsers(ofOutdated: volume.id) }
+      }
 
       // Nothing announces that a node on a trail answers again.
       if sought(reader).isEmpty { backoff.reset() } else { await backoff.wait() }
+    }
+  }
+
+  /// The snapshot may list allocations as running whose node has been off ever since.
+  private static func isUsedWhileOutdated(_ volume: DynamicHostVolume, _ state: StateReader) -> Bool {
+    guard hasStayingUser(volume, state), case .newerCopy = state.doubt(about: volume) else { return false }
+    return true
+  }
+
+  private func stopUsers(ofOutdated id: Identifier) async {
+    // The loop tries again if this entry fails.
+    _ = try? await core.propose { state throws(ServerError) in
+      guard let volume = state.hostVolumes[id]?.value, Self.isUsedWhileOutdated(volume, state) else {
+        return .noOperation
+      }
+
+      var change = HostVolumeChange(volume, entering: nil)
+      var random = SystemRandomNumberGenerator()
+      change.replaceUsers(of: volume, state, random: &random)
+      return .hostVolumeChange(change)
     }
   }
 
@@ -197,11 +243,7 @@ extension HostVolumeEndpoints {
   }
 
   private func path(after method: String, of volume: DynamicHostVolume) async throws(ServerError) -> String {
-    // This makes it the newest copy, which ends any `VolumeDoubt`.
-    var chosen = volume
-    chosen.modifyTime = now.nanoseconds
-
-    let outcome = try await ask(method, about: chosen)
+    let outcome = try await ask(method, about: volume)
     guard outcome.error.isEmpty else { throw ServerError(.conflict, outcome.error) }
     return outcome.hostPath
   }

@@ -51,9 +51,12 @@ import Testing
     return site.live("db").map(\.nodeID)
   }
 
-  @Test(arguments: [JobType.service, .system]) func aJobWaitsUntilEveryReadyNodeHasBeenHeard(type: JobType) throws {
+  @Test(arguments: [JobType.service, .system]) func aJobWaitsUntilEveryNodeHasBeenHeard(type: JobType) throws {
     try hear(0, 1)
     #expect(site.reader.doubt(about: volume) == .unheard(site.nodes[2]))
+    #expect(try nodesOfJob(type).isEmpty)
+
+    try site.cluster.setStatus(site.nodes[2], .initializing)
     #expect(try nodesOfJob(type).isEmpty)
 
     try site.cluster.setStatus(site.nodes[2], .down)

@@ -37,6 +37,10 @@ struct VolumeArchiveSession: Sendable {
     } else {
       // An export may freeze tasks, and a backup of another volume is a loss.
       let volume: DynamicHostVolume = try invocation.hostVolume(invocation.arguments[0], .changing, on: node)
+      guard verb != "export" || volume.state == DynamicHostVolume.ready else {
+        let status = "serai volume status \(invocation.commandTarget(volume.id.description, in: volume.namespace))"
+        throw CommandFailure("volume \"\(volume.name)\" is \(volume.state): `\(status)` says why, and what to do")
+      }
       name = volume.name
       path = "/v1/client/volume/\(volume.id)/\(verb)"
       namespace = volume.namespace
