@@ -11,6 +11,7 @@ final class BridgeFirewall: Sendable {
   private let names: ChainNames
   private let store: AttachmentStore
   private let cleanup: BackgroundCleanup
+  private let separation: NetworkSeparation
   /// Held while rules change.
   private let state: Mutex<State> = Mutex(State())
 
@@ -33,6 +34,7 @@ final class BridgeFirewall: Sendable {
     names = ChainNames(owner: owner.name)
     self.store = store
     self.cleanup = cleanup
+    separation = NetworkSeparation(directory: settings.stateDirectory)
   }
 
   /// An invalid setting refuses new attachments. It must not open the blocked networks to those that exist.
@@ -44,6 +46,21 @@ final class BridgeFirewall: Sendable {
 
   /// See `NetworkManager.isFirewallUntouched`.
   var isUntouched: Bool { state.withLock { $0.verified.isCurrent } }
+
+  /// Whether there are rules to keep even without a bridge.
+  var separatesNetworks: Bool { IPAddress.Family.allCases.contains { !separation.interfaces($0).isEmpty } }
+
+  /// Keeps the host from becoming a router if `body` turns forwarding on.
+  func keepingNetworksApart<Value>(during body: () throws -> Value) throws -> Value {
+    let before: [IPAddress.Family] = NetworkSeparation.unroutedFamilies
+    let outcome = Result { try body() }
+
+    let turnedOn: Set<IPAddress.Family> = Set(before).subtracting(NetworkSeparation.unroutedFamilies)
+    for family in turnedOn { try separation.record(family) }
+    // If this fails, the reconciler reports it and tries again.
+    if !turnedOn.isEmpty, separatesNetworks { _ = try? synchronize() }
+    return try outcome.get()
+  }
 
   /// Adds the rules of a new attachment, normally with one process for each address family.
   func add(_ record: AttachmentRecord) throws {
@@ -217,6 +234,8 @@ final class BridgeFirewall: Sendable {
         forwardingOnly.merge(rules.forwarding(bridge: bridge))
       }
       set.groups += try closings(of: Set(wanted.filter { $0.forwarding.target.family == family }.map(\.bridge)), family)
+      let separated: [String] = settings.allowsRouting ? [] : separation.interfaces(family)
+      if !separated.isEmpty { set.groups.append(BridgeRules.separating(separated)) }
       set.merge(RuleSet(sharedRules: attached.flatMap { markings(of: $0, family) }))
       let iptables = Iptables(family, programs: programs)
       // Many kernels lack the IPv6 tables, so they are left alone unless they are needed.
@@ -225,7 +244,7 @@ final class BridgeFirewall: Sendable {
       let isBusy = !unfinished.isEmpty && extra == nil
       func isObsolete(_ chain: String) -> Bool {
         if obsoleteClosings.contains(chain) { return true }
-        if chain == BridgeRules.separatingChain.name { return settings.allowsRouting }
+        if chain == BridgeRules.separatingChain.name { return separated.isEmpty }
         return rules.owns(chain) && !unfinished.contains(chain) && !(isBusy && names.owns(chain, .blocking))
       }
       if try iptables.synchronize(set, removing: isObsolete) { changed = true }

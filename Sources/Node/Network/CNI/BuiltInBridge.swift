@@ -6,15 +6,13 @@ internal import Synchronization
 /// The links and addresses of the built-in bridge network, made in this process with the code of the `bridge` plugin.
 final class BuiltInBridge: Sendable {
   private let settings: BridgeSettings
-  private let programs: ProgramPath
   private let owner: Owner
   private let cleanup: BackgroundCleanup
   /// The offset in the subnet of the address handed out last.
   private let lastOffset: Atomic<Int> = Atomic(1)
 
-  init(settings: NetworkSettings, owner: Owner, cleanup: BackgroundCleanup) {
-    self.settings = settings.bridge
-    programs = ProgramPath(environment: settings.environment)
+  init(settings: BridgeSettings, owner: Owner, cleanup: BackgroundCleanup) {
+    self.settings = settings
     self.owner = owner
     self.cleanup = cleanup
   }
@@ -106,24 +104,9 @@ final class BuiltInBridge: Sendable {
     where try !host.addresses(subnet.family).contains(where: { $0.link == index && $0.address == subnet.gateway }) {
       try Self.checkOverlap(of: subnet, bridge: name, host: host)
     }
-    for subnet in subnets where index == nil { try keepNetworksApart(subnet.family, host: host) }
-
     let bridge = try Bridge(named: name, mtu: mtu, host: host)
     for subnet in subnets { try bridge.route(as: subnet.gateway) }
     return bridge
-  }
-
-  /// The bridge needs forwarding, which must not make a router of a host that was none. The rules last as long as that setting.
-  private func keepNetworksApart(_ family: IPAddress.Family, host: RouteSocket) throws {
-    guard !settings.allowsRouting, try !NetworkSysctl.forwards(family) else { return }
-
-    let linkLocal = IPNetwork("fe80::/10")
-    let addressed = try host.addresses(family).filter { linkLocal?.contains($0.address.address) != true }.map(\.link)
-    let links = try host.links().filter { $0.index != RouteSocket.loopbackIndex && addressed.contains($0.index) }
-    guard links.count > 1 else { return }
-
-    let rules = RuleSet(groups: [BridgeRules.separating(links.map(\.name))])
-    try Iptables(family, programs: programs).synchronize(rules) { _ in false }
   }
 
   /// Throws if the host reaches part of the subnet by another interface. Default routes, and the halves that VPNs

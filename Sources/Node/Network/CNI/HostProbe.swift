@@ -99,7 +99,7 @@ extension NetworkManager {
     try scratch.run {
       let container = try NetworkNamespace.create()
       defer { withExtendedLifetime(container) {} }
-      let endpoint = try BuiltInBridge(settings: settings, owner: owner, cleanup: BackgroundCleanup())
+      let endpoint = try BuiltInBridge(settings: settings.bridge, owner: owner, cleanup: BackgroundCleanup())
         .connect(request, to: container, previous: nil, reserved: [])
       do { try firewall.rehearse(request, endpoint) } catch let error as CNIError
         where error.code == CNIError.Code.inputOutput.rawValue

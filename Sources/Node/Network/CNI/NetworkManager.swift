@@ -27,7 +27,7 @@ public final class NetworkManager: Sendable {
     self.settings = settings
     owner = Owner(stateDirectory: settings.stateDirectory)
     store = AttachmentStore(directory: settings.stateDirectory + "/attachments")
-    bridge = BuiltInBridge(settings: settings, owner: owner, cleanup: cleanup)
+    bridge = BuiltInBridge(settings: settings.bridge, owner: owner, cleanup: cleanup)
     firewall = BridgeFirewall(settings: settings, owner: owner, store: store, cleanup: cleanup)
     runner = PluginRunner(settings: settings)
     relays = PortRelays(settings: settings)
@@ -38,7 +38,9 @@ public final class NetworkManager: Sendable {
   public func attach(_ request: AttachmentRequest) throws(CNIError) -> Attachment {
     try request.validate()
     return try withCNIError {
-      try locks.withLock(request.id) { try ensure(request).attachment(namespacePath: namespacePath(request.id)) }
+      try firewall.keepingNetworksApart {
+        try locks.withLock(request.id) { try ensure(request).attachment(namespacePath: namespacePath(request.id)) }
+      }
     }
   }
 

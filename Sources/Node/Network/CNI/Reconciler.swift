@@ -52,7 +52,9 @@ extension NetworkManager {
         }
       }
       if isFirstPass { try removeNamespacesWithoutRecords(isLive: isLive, &report) }
-      report.attempt("reconcile the bridge") { try reconcileBridge(isLive: isLive, &$0) }
+      report.attempt("reconcile the bridge") { report in
+        try firewall.keepingNetworksApart { try reconcileBridge(isLive: isLive, &report) }
+      }
       try checkPlugins(&report)
       if isFirstPass || !report.removed.isEmpty { collectGarbage(&report) }
     }
@@ -87,10 +89,9 @@ extension NetworkManager {
 
   private func reconcileBridge(isLive: (String) -> Bool, _ report: inout ReconcileReport) throws {
     let host = try RouteSocket()
-    guard try store.all.contains(where: { $0.endpoint != nil }) || (try? host.link(named: settings.bridge.name)) != nil
-    else {
-      return
-    }
+    let hasBridge: Bool =
+      try store.all.contains { $0.endpoint != nil } || (try? host.link(named: settings.bridge.name)) != nil
+    guard hasBridge || firewall.separatesNetworks else { return }
     // Links that are being deleted would be taken for orphans.
     cleanup.waitUntilIdle()
     // Links are listed before the records are read, so that none can be newer than its record.

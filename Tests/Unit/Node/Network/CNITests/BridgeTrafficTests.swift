@@ -163,6 +163,12 @@ import Testing
     #expect(try Server(in: task.namespace).answers(neighbour, at: "192.168.77.1", 9000))
     if !wasRouter {
       #expect(try server.isUnreachable(from: host.remote, at: "192.168.77.2", 80))
+
+      try host.shell("iptables -t mangle -F")
+      #expect(try server.answers(host.remote, at: "192.168.77.2", 80))
+      #expect(try host.agent().reconcile(live: ["task"]).problems == [])
+      #expect(try server.isUnreachable(from: host.remote, at: "192.168.77.2", 80))
+
       host.settings.bridge.allowsRouting = true
       #expect(try host.agent().reconcile(live: ["task"]).problems == [])
     }
