@@ -29,6 +29,9 @@ public final class ServerGate: Sendable {
     "run `serai setup token -server` on a server of the cluster, and the line that it prints on the new server. "
     + "To begin a cluster, run `serai setup found` on one of its servers"
 
+  /// How long plain connections outlast the closing: until the other servers have closed too, and their calls are answered.
+  private static let lastCallsTime: Duration = .seconds(2)
+
   /// Whether the server had other servers in its gossip pool before this start.
   public let hadPeers: Bool
   /// Whether the server was still closing at this start.
@@ -91,9 +94,9 @@ public final class ServerGate: Sendable {
     changes.notify()
 
     // Servers come back over TLS. Clients register again, and get the CA with their pass.
-    for connection in endpoint.connections where !connection.isEncrypted && !connection.isLocal {
-      connection.close(RPCError(.unavailable, "the servers use TLS from now on"))
-    }
+    let plain: [RPCConnection] = endpoint.connections.filter { !$0.isEncrypted && !$0.isLocal }
+    await sleep(for: Self.lastCallsTime)
+    for connection in plain { connection.close(RPCError(.unavailable, "the servers use TLS from now on")) }
   }
 
   /// Why a token is not valid at this time; nil if it is. The caller checks its role, and whether it was revoked.

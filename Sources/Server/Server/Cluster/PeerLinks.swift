@@ -482,8 +482,14 @@ private final class PeerLink: Sendable {
     }
   }
 
+  /// Once the cluster has closed, a plain connection takes no new call: `ServerGate` is about to end it.
+  private var usableConnection: RPCConnection? {
+    guard let open = calls.withLock({ $0.connection }), !open.isClosed else { return nil }
+    return open.isEncrypted || open.isLocal || endpoint.security?.dialsPlain != false ? open : nil
+  }
+
   func connection(timeout: Duration) async throws(RPCError) -> RPCConnection {
-    if let open = calls.withLock({ $0.connection }), !open.isClosed { return open }
+    if let open = usableConnection { return open }
 
     let attempt: Task<Result<RPCConnection, RPCError>, Never> = calls.withLock { calls in
       let attempt = calls.attempt ?? Task { await connect(timeout: timeout) }
@@ -496,7 +502,7 @@ private final class PeerLink: Sendable {
   private func connect(timeout: Duration) async -> Result<RPCConnection, RPCError> {
     defer { calls.withLock { $0.attempt = nil } }
     // Another attempt may have succeeded since the caller looked.
-    if let open = calls.withLock({ $0.connection }), !open.isClosed { return .success(open) }
+    if let open = usableConnection { return .success(open) }
 
     do throws(RPCError) {
       guard let address else { throw RPCError(.unavailable, "no address of server \(server) is known") }
