@@ -37,7 +37,7 @@ struct PrivateServiceTests {
   }
 
   /// Starts a server, the client "far" on the remote machine, and the client that it returns.
-  private func startTwoNodes(on host: NetworkHost, _ scratch: Scratch) async throws -> Agent {
+  private func startTwoNodes(on host: NetworkHost, _ scratch: Scratch, far: String = "") async throws -> Agent {
     try await host.output("ip route add default via \(NetworkHost.address)", on: .remote)
     var here = Agent.Host()
     here.ip = host.managementAddress
@@ -51,8 +51,26 @@ struct PrivateServiceTests {
     try await leader.start()
     let agent = try host.agent(.clientOf([leader]))
     try await agent.start()
-    try Agent(scratch, .clientOf([leader]), label: "far", ownCgroup: true, on: there).launch()
+    try Agent(scratch, .clientOf([leader]), label: "far", settings: far, ownCgroup: true, on: there).launch()
     return agent
+  }
+
+  @Test func aServiceFollowsItsNodesAddressInThePrivateNetwork() async throws {
+    try await Scratch.with { scratch in
+      let host = try await NetworkHost(scratch)
+      let agent = try await startTwoNodes(on: host, scratch, far: "advertise { rpc = \"10.215.0.2\" }")
+      try await host.output("ip address add 10.215.0.1/24 dev eth0")
+      try await agent.submit("db", server("db", text: "db", group: placed(on: "far")))
+      try await agent.submit("web", server("web", text: "web", group: placed(on: agent.label) + "uses = [\"db\"]"))
+      try await waitForAnswer("db", from: "db", in: "web", agent)
+
+      try await host.output("iptables -t mangle -I FORWARD -d \(NetworkHost.remoteAddress) -p tcp --syn -j DROP")
+      try await waitForAnswer(nil, from: "db", in: "web", agent)
+
+      // The network comes late, and with another address than was configured.
+      try await host.output("ip address add 10.215.0.22/24 dev eth0", on: .remote)
+      try await waitForAnswer("db", from: "db", in: "web", agent)
+    }
   }
 
   @Test func onlyTheGroupsThatUseAServiceReachIt() async throws {

@@ -99,10 +99,7 @@ extension JoinToken {
   /// This machine's address on the network that leads to the issuer. Nil if the agent advertises that by default, or
   /// the token has a DNS name.
   var ownAddress: String? {
-    guard let place = HostPort(fields.servers.first ?? "", defaultPort: 0),
-      let socket = try? SocketAddress(host: place.host, port: place.port)?.startDial(.datagram)
-    else { return nil }
-    let own = try? SocketAddress(boundTo: socket.number).host
+    let own = HostPort(fields.servers.first ?? "", defaultPort: 0).flatMap { OwnAddress.toward($0.host) }
     return own == OwnAddress.outgoing ? nil : own
   }
 }

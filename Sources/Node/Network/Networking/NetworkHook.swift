@@ -13,7 +13,7 @@ package final class NetworkHook: AllocationHook {
   private let configuration: ClientConfiguration
   private var block: NetworkResource = NetworkResource()
   private var network: OwnNetwork?
-  private var localNames: [String] = []
+  private var privateNames: [String] = []
 
   package init(_ networks: ClientNetworks, _ configuration: ClientConfiguration) {
     (self.networks, self.configuration) = (networks, configuration)
@@ -56,7 +56,7 @@ package final class NetworkHook: AllocationHook {
     network.apply(to: &input)
     // The job's own list must not lose against one in the other spelling.
     if input.user["no_proxy"] != nil || input.user["NO_PROXY"] != nil { return }
-    input.base = Self.exempting(localNames, fromProxyIn: input.base)
+    input.base = Self.exempting(privateNames, fromProxyIn: input.base)
   }
 
   /// Adds names to `no_proxy` in the variables that a task inherits, if these name a proxy. That proxy cannot resolve the
@@ -84,7 +84,9 @@ package final class NetworkHook: AllocationHook {
 
   private func interpolateBlock(in context: isolated any HookContext) throws(ClientError) {
     if context.plan.group.networks.isEmpty { return }
-    localNames = context.plan.group.localNames.keys.sorted()
+    // Programs read an entry of `no_proxy` as a domain, so a task called "app" would exempt every host in .app.
+    let group: TaskGroup = context.plan.group
+    privateNames = Set(group.uses + group.services.compactMap(\.privateName)).sorted()
     block = try context.planner(configuration).network(
       context.groupEnvironment.interpolation)
   }

@@ -3,6 +3,7 @@ package import Codec
 internal import Lifecycle
 package import Model
 package import Net
+internal import Transport
 package import Workload
 
 /// Offers the services of the group and its tasks while those run, and runs their checks.
@@ -48,6 +49,8 @@ package final class ServicesHook: AllocationHook {
   private let probe: ServiceProbe
   private let consul: NodeConsul
   private let clusterAddress: String?
+  /// `privateAddress` when the services were planned.
+  private var plannedAddress: String?
 
   /// - Parameter clusterAddress: see `ClientConfiguration.clusterAddress`.
   package init(probe: ServiceProbe, consul: NodeConsul, clusterAddress: String?) {
@@ -97,9 +100,8 @@ package final class ServicesHook: AllocationHook {
     var planner = ServicePlanner(
       plan: plan, nodeAddress: context.nodeValues["attr.unique.network.ip-address"] ?? "",
       interpolations: interpolations, networks: context.ownNetworks)
-    // An advertised address that the host lacks is a NAT's, which need not pass the proxies' ports.
-    let hostAddresses = context.nodeValues["attr." + NetworkAttribute.addresses]?.split(separator: ",") ?? []
-    planner.clusterAddress = hostAddresses.map(String.init).first { $0 == clusterAddress }
+    plannedAddress = privateAddress(of: plan)
+    planner.clusterAddress = plannedAddress
     services = planner.services.flatMap {
       isExternal($0, in: context) ? [guarded($0, in: context)] : planner.withMeshEndpoint($0)
     }
@@ -107,6 +109,13 @@ package final class ServicesHook: AllocationHook {
     tasksChanged(in: context)
     // A changed check is pending again, which the machine must know before it next judges the allocation's health.
     context.checksWerePlanned()
+  }
+
+  /// The host's address in the network of the advertised one. That may have changed since it was configured, or be a NAT's,
+  /// which need not pass the proxies' ports.
+  private func privateAddress(of plan: AllocationPlan) -> String? {
+    guard let clusterAddress, plan.group.services.contains(where: \.isPrivate) else { return nil }
+    return OwnAddress.toward(clusterAddress).flatMap { IPAddress($0)?.isLoopback == false ? $0 : nil }
   }
 
   /// Consul connects for its checks itself, so one that the job may not make is never registered.
@@ -138,7 +147,11 @@ package final class ServicesHook: AllocationHook {
   }
 
   package func noteMissing(_ addresses: Set<IPAddress>, in context: isolated any HookContext) {
-    if addresses == missingAddresses { return }
+    // A private network, such as a tunnel, can come up after the agent.
+    let hasMoved: Bool = !services.isEmpty && privateAddress(of: context.plan) != plannedAddress
+    if hasMoved { update(in: context) }
+
+    guard hasMoved || addresses != missingAddresses else { return }
     missingAddresses = addresses
     noteFaults(in: context)
     context.reportChecks()

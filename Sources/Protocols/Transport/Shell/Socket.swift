@@ -34,11 +34,13 @@ package enum OwnAddress {
   /// has it. Nil on a host without a route.
   package static var outgoing: String? {
     // Addresses for documentation (RFC 5737, RFC 3849): any will do that is not on this host's own networks.
-    for target in ["192.0.2.1", "2001:db8::1"] {
-      guard let socket = try? SocketAddress(host: target, port: 9)?.startDial(.datagram) else { continue }
-      if let own = try? SocketAddress(boundTo: socket.number) { return own.host }
-    }
-    return nil
+    toward("192.0.2.1") ?? toward("2001:db8::1")
+  }
+
+  /// The address that packets to an IP address leave from, which for one of the host's own is that one. It does not block.
+  package static func toward(_ target: String) -> String? {
+    guard let socket = try? SocketAddress(host: target, port: 9)?.startDial(.datagram) else { return nil }
+    return try? SocketAddress(boundTo: socket.number).host
   }
 }
 

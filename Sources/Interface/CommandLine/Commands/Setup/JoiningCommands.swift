@@ -8,7 +8,7 @@ private let agentFileFlags: [Flag] = [
 ]
 
 private let advertiseFlag: Flag = .value(
-  "advertise", "address", "The IP address at which other machines reach this server, if the default is wrong.")
+  "advertise", "address", "The IP address at which other machines reach this one, if the default is wrong.")
 
 let setupFound: Command = Command(
   path: ["setup", "found"], summary: "Make this machine the first server of a cluster",
