@@ -37,6 +37,7 @@ struct InstanceWatch {
     for record in changes.records {
       switch record {
       case .allocation(let allocation): note(allocation.value, state)
+      case .allocationRemoved(let allocation): note(allocation.value.jobKey, state)
       case .node(let node), .nodeRemoved(let node):
         for allocation in state.allocations(onNode: node.value.id) { note(allocation.value, state) }
       case .evaluation(let evaluation) where evaluation.value.status != .pending:

@@ -74,7 +74,9 @@ struct Ledgers: Sendable {
     for allocation in changes.confirmed { mark(allocation.value, state) }
     for record in changes.records {
       switch record {
-      case .allocation(let allocation), .allocationRemoved(let allocation): mark(allocation.value, state)
+      case .allocation(let allocation): mark(allocation.value, state)
+      // It may have been the last to know a version that any instance would go back to.
+      case .allocationRemoved(let allocation): byJob.remove(allocation.value.jobKey)
       case .node(let node), .nodeRemoved(let node):
         for allocation in state.allocations(onNode: node.value.id) { mark(allocation.value, state) }
         for (key, _) in state.jobsOnEveryNode { edit(key) { $0.nodes.insert(node.value.id) } }

@@ -74,7 +74,9 @@ struct BudgetCount {
     let live = allocations.filter { !$0.isTerminal && !(isQueued && $0.clientStatus == .unknown) } + victims
     let deployment = state.currentDeployment(ofJob: victims[0].jobKey)
     let isUpdating = deployment?.status == .running && deployment?.taskGroups[group.name]?.awaitsPromotion == false
-    let delayed = allocations.filter {
+    // A new version's allocation follows a failed one without a link.
+    let newest = Dictionary(allocations.map { (AuditedInstance($0), $0.createIndex) }, uniquingKeysWith: max)
+    let delayed = allocations.filter { newest[AuditedInstance($0)] == $0.createIndex }.filter {
       let isOver = isUpdating && $0.version != deployment?.jobVersion || $0.desiredTransition.forceReschedule == true
       guard $0.clientStatus == .failed, !$0.isServerTerminal, $0.nextAllocation.isNone, !isOver else { return false }
       return state.evaluation($0.followupEvalID)?.value.waitUntil ?? .zeroValue > state.time + .seconds(1)
