@@ -167,8 +167,9 @@ import Testing
       let (oldSize, newSize) = (size(old + "/z"), size(new + "/z"))
 
       try await server.shows("node \"two\" has a newer copy", in: "volume", "status", "data")
-      try await until("the snapshot's allocation is stopped") {
-        try await server.get("/v1/allocation/\(first)")["DesiredStatus"] == "stop"
+      try await until("the snapshot's allocation is stopped, or known to have ended") {
+        let allocation = try await server.get("/v1/allocation/\(first)")
+        return allocation["DesiredStatus"] == "stop" || allocation["ClientStatus"] != "running"
       }
       if !isBackFirst { try await cluster.clients[0].start() }
       try await server.shows("is unavailable", in: "job", "status", "writer")

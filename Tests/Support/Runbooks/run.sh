@@ -45,7 +45,8 @@ task_is_untouched() {
   [ "$(serai var get -item word secret)" = kept ]
   [ "$(running db)" = "$database" ]
   again serai alloc exec -i=false "${database#* }" /bin/true
-  [ "$(starts_in db)" = s1 ]
+  # After a restore, a volume is unavailable until the nodes have been heard.
+  again has_started db s1
 }
 starts_in() { serai volume export "$1" - | tar -xO ./starts | xargs; }
 has_started() { [ "$(starts_in "$1")" = "$2" ]; }

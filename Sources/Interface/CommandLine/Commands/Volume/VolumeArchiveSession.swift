@@ -37,9 +37,9 @@ struct VolumeArchiveSession: Sendable {
     } else {
       // An export may freeze tasks, and a backup of another volume is a loss.
       let volume: DynamicHostVolume = try invocation.hostVolume(invocation.arguments[0], .changing, on: node)
-      guard verb != "export" || volume.state == DynamicHostVolume.ready else {
+      if verb == "export", volume.state == DynamicHostVolume.unavailable {
         let status = "serai volume status \(invocation.commandTarget(volume.id.description, in: volume.namespace))"
-        throw CommandFailure("volume \"\(volume.name)\" is \(volume.state): `\(status)` says why, and what to do")
+        throw CommandFailure("volume \"\(volume.name)\" is unavailable: `\(status)` says why, and what to do")
       }
       name = volume.name
       path = "/v1/client/volume/\(volume.id)/\(verb)"
