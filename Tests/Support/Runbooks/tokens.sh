@@ -35,6 +35,7 @@ volume=$(serai volume status -type host -t '{{.ID}}' queue)
 block "Restore a volume 1"
 has_started restored "s4 w1"
 serai var put after backup=lost
+lost_nodes=("$(node_id s2)" "$(node_id s3)")
 for name in s2 s3; do
   kill -KILL "$(cat /run/machines/$name/serai.pid)"
   again fails test -e "/proc/$(cat /run/machines/$name/serai.pid)/exe"
@@ -51,6 +52,8 @@ block "Restore after losing all servers 1"
 block "Restore after losing all servers 2"
 again serai alloc exec -i=false "${allocation#* }" /bin/true
 fails serai var get after
+# The snapshot has them, and volumes would wait out their long heartbeat_grace.
+for node in "${lost_nodes[@]}"; do serai operator api -X PUT "/v1/node/$node/purge" </dev/null; done
 task_is_untouched
 
 rm "${certificate_blocks[@]}"
