@@ -95,6 +95,7 @@ public final class ServerGate: Sendable {
 
     // Servers come back over TLS. Clients register again, and get the CA with their pass.
     let plain: [RPCConnection] = endpoint.connections.filter { !$0.isEncrypted && !$0.isLocal }
+    // No message says that a peer has closed too, so its last plain calls get a fixed time.
     await sleep(for: Self.lastCallsTime)
     for connection in plain { connection.close(RPCError(.unavailable, "the servers use TLS from now on")) }
   }
