@@ -20,7 +20,7 @@ struct NodeFilter: Sendable {
     let isNew = state.allocationsByJob[stored.key] == nil
 
     // It may be an earlier version that waits, while an update is held.
-    let versions: [Job] = isNew && !stored.isHeldByDependency ? [job] : stored.versions.map(\.spec.value)
+    let versions: [Job] = isNew && !stored.isHeldByDependency ? [job] : stored.placeableVersions(state)
     datacenters = versions.allSatisfy { $0.datacenters == job.datacenters } ? job.datacenters : []
     pool = versions.allSatisfy { $0.nodePool == job.nodePool } ? job.nodePool ?? "" : ""
     highestVictim = versions.compactMap { PreemptionSwitch.scope(of: $0, state)?.highestVictim }.max()

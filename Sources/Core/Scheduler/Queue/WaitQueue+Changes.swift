@@ -161,7 +161,7 @@ extension WaitQueue {
       if !namespaces.isEmpty, state.quotaName(of: key.namespace) != nil { return true }
 
       // It may be an earlier version that waits.
-      return state.job(key)?.versions.contains { pools.contains($0.spec.value.nodePool ?? "default") } == true
+      return state.job(key)?.placeableVersions(state).contains { pools.contains($0.nodePool ?? "default") } == true
     }
 
     for entry in parked.classes.values {

@@ -103,11 +103,10 @@ extension SchedulingRun {
 }
 
 extension StoredJob {
-  /// Whether the instance of a system job on one node can keep another from its node. An earlier version counts too, because it
-  /// may be placed again while a rollout is halted.
-  var hasContestedPlaces: Bool {
+  /// Whether the instance of a system job on one node can keep another from its node.
+  func hasContestedPlaces(_ state: StateReader) -> Bool {
     spec.value.runsOnEveryNode
-      && versions.lazy.map(\.spec.value).contains { job in
+      && placeableVersions(state).contains { job in
         job.hasDistinctRules
           && job.taskGroups.contains {
             job.taskGroups.count > 1 || $0.count ?? 1 > 1

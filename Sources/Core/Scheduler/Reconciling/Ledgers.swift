@@ -30,7 +30,7 @@ struct Ledgers: Sendable {
     if stateIndex != state.index { byJob = OrderedTable() }
     stateIndex = state.index
 
-    guard let job = state.job(key), let records = job.records, job.status != .dead, !job.hasContestedPlaces,
+    guard let job = state.job(key), let records = job.records, job.status != .dead, !job.hasContestedPlaces(state),
       records.groups.count == job.spec.value.taskGroups.count
     else { return [:] }
 

@@ -12,7 +12,7 @@ extension SchedulingRun {
     }
 
     let world = JobSurroundings(of: key, state, columns: columns, now: now)
-    if stored.hasContestedPlaces {
+    if stored.hasContestedPlaces(state) {
       let crowded = holdDistinctPlaces(of: spec.value, state.allocations(ofJob: key)).compactMap(state.allocation)
       for allocation in crowded {
         world.crowded[allocation.value.groupName, default: []].insert(allocation.value.nodeID)
