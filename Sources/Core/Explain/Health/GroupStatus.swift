@@ -467,15 +467,18 @@ final class GroupStatus {
       noteLack(isActive ? .rollout : .impaired, "version \(version ?? 0) cannot be placed")
     }
 
-    guard let deployment, let group = deployment.taskGroups[counts.name] else { return }
+    guard let deployment, deployment.taskGroups[counts.name] != nil else { return }
     if deployment.status == .failed, outdated > 0 {
       let text: String = sentence(forFailed: deployment)
       note(HealthCondition(.impaired, text))
     } else if deployment.status == .pending || deployment.status == .blocked {
       note(HealthCondition(.rollout, "the deployment waits for other regions"))
     } else if let pause = deployment.operatorStep(for: counts.name, state) {
-      // What a canary itself waits for says more.
-      let isWaitingForOperator: Bool = deployment.status == .paused || group.healthyAllocs >= group.desiredCanaries
+      // What a canary itself waits for says more, also if it is another group's.
+      let lacksCanary: Bool = deployment.taskGroups.values.contains {
+        $0.awaitsPromotion && $0.healthyAllocs < $0.desiredCanaries
+      }
+      let isWaitingForOperator: Bool = deployment.status == .paused || !lacksCanary
       note(HealthCondition(isWaitingForOperator ? .rollout : .waiting, pause), explaining: .deployment)
     }
   }

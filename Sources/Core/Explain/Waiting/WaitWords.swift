@@ -366,7 +366,8 @@ extension Deployment {
     guard status == .running, !groups.isEmpty else { return nil }
 
     let start: String = "the rest of version \(jobVersion) waits for its canaries to be"
-    let areHealthy: Bool = obstacleToPromotion(of: group.map { [$0] } ?? [], state) == nil
+    // The command promotes all groups, so any of them can make it fail.
+    let areHealthy: Bool = obstacleToPromotion(state) == nil
     return start + (areHealthy ? " promoted; `serai deployment promote \(shortID)` does that" : " healthy and promoted")
   }
 }
