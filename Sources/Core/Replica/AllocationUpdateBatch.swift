@@ -89,12 +89,14 @@ public struct AllocationUpdateBatch {
     }
   }
 
-  /// Whether its success may make another copy needless: its replacement if it was stopped, or its disconnected original.
+  /// Whether its success may make another copy needless: the one that has taken its place, or its disconnected original.
   private static func mayHaveAnotherCopy(_ allocation: StoredAllocation, _ state: StateReader) -> Bool {
     guard !allocation.hasSucceeded, let job = state.job(allocation.jobKey), !job.isStopped, job.status != .dead else {
       return false
     }
-    if allocation.isServerTerminal { return true }
+    let instance: Shared<Instance>? = job.records?.groups[allocation.groupName]?.instances[
+      Instance.Place(of: allocation)]
+    if allocation.isServerTerminal || instance?.value.away.contains(allocation.id) == true { return true }
 
     return job.spec.value.type == .batch && state.activity[job.key]?.groups.contains { $0.unknown > 0 } == true
   }
