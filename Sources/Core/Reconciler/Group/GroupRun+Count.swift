@@ -96,11 +96,11 @@ extension GroupRun {
   /// index that stayed would come back under the free low one, with other data.
   private func worth(of member: Member) -> Int {
     if goal.isLongRunning, goal.job.hasDataForEachIndex(in: goal.group) { return 0 }
-    guard let holder = member.liveHolder else { return member.holder.map(goal.isDone) == true ? 5 : 0 }
+    guard let holder = member.liveHolder else { return member.holder.map(goal.isDone) == true ? 6 : 0 }
 
     if holder.isCutOff || holder.isForcedToMove || holder.isDown { return 1 }
-    if goal.isLongRunning, !holder.mayServe { return 2 }
-    return member.successor?.isLive == true ? 4 : 3
+    if goal.isLongRunning, !holder.isSteady { return holder.mayServe ? 3 : 2 }
+    return member.successor?.isLive == true ? 5 : 4
   }
 
   /// Whether a surplus instance may run on while the new version can still fail to be prepared.
