@@ -107,6 +107,10 @@ extension GroupRun {
 
       // If nothing serves, the failures of this version are the only evidence that there will be.
       if isNewVersion, isOutage, member.record.standing == .fallen { member.record.standing = .owed }
+      // A node that has lost its record is still the rollout's doing if its data holds it to an unproven version.
+      if goal.isOnEveryNode, member.holder == nil, goal.version(for: member).isHeldByData {
+        member.record.standing = .owed
+      }
       member.record.ticket = isNewVersion && goal.isLongRunning ? Instance.Ticket(.update, .trial) : nil
       member.record.isUnplaced = false
       seat(holder, in: &member, stopsHolder: request.stopReason != nil)
