@@ -13,7 +13,7 @@ extension JobAdmission {
     let isKept = state.job(job.key)?.spec.value.hasSafeDefaults == true
 
     let problems =
-      job.ephemeralMountProblems + job.canaryWriterProblems(in: state) + job.canaryVolumeProblems(in: state)
+      job.canaryWriterProblems(in: state) + job.canaryVolumeProblems(in: state)
       + renamings + job.highIndexProblems(in: state) + StandaloneChecks.newVersionProblems(of: job)
     if isKept, repeatsStoredVersion(job, in: state, among: { !$0.hasSafeDefaults }) {
       return renamings + job.firstEditionProblems(in: state)

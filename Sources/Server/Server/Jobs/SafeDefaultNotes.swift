@@ -43,9 +43,10 @@ extension TaskGroup {
 
   /// Names the services that are listed at an address on the bridge.
   fileprivate var routingNotes: [String] {
-    guard networks.first?.mode == "bridge" else { return [] }
+    let bridged: [Service] =
+      networks.first?.mode == "bridge" ? allServices : tasks.filter(\.hasOwnBridgeAddress).flatMap(\.services)
 
-    return allServices.filter { !$0.isPrivate && $0.address.isEmpty }
+    return bridged.filter { !$0.isPrivate && $0.address.isEmpty }
       .filter { ["alloc", "alloc_ipv6", "driver"].contains($0.addressMode) }
       .map { service in
         "service \"\(service.name)\": with address_mode \"\(service.addressMode)\", other machines reach it only if "
@@ -60,21 +61,27 @@ extension JobTask {
 
   private var seesHostDirectories: Bool { ["exec", "java"].contains(driver) }
 
+  /// Outside a group's network, a container is on the bridge unless it chooses another mode.
+  fileprivate var hasOwnBridgeAddress: Bool {
+    ContainerOptions.drivers.contains(driver) && config["network_mode"]?.stringValue ?? "bridge" == "bridge"
+  }
+
   /// What it is told in `config`, `env` and inline templates. The image is left out, because `redis:7` looks like an address.
   fileprivate var settingTexts: [String] {
     let values: [JSONValue] = config.members.filter { $0.0 != "image" }.flatMap { $0.1.arrayValue ?? [$0.1] }
     return values.compactMap(\.stringValue) + env.map { "\($0.key)=\($0.value)" } + templates.compactMap(\.embeddedTmpl)
   }
 
-  /// For Traefik's provider. The Task API's socket needs no token.
+  /// For Traefik's provider, and whatever names the API's usual port. The Task API's socket needs no token.
   fileprivate func tokenNote(_ texts: [String]) -> String? {
     let settings: [String] = texts.map { $0.lowercased().replacing("_", with: ".") }
-    guard settings.contains(where: { $0.contains("providers.nomad") }),
+    let isTraefik: Bool = settings.contains { $0.contains("providers.nomad") }
+    guard isTraefik || settings.contains(where: { $0.contains(":4646") }),
       !settings.contains(where: { $0.contains("token") || $0.contains("api.sock") })
     else { return nil }
 
     return "the API needs a token, unless the agents have acl { enabled = false }. Add identity { env = true } and "
-      + "--providers.nomad.endpoint.token=${NOMAD_TOKEN}"
+      + (isTraefik ? "--providers.nomad.endpoint.token=${NOMAD_TOKEN}" : "send ${NOMAD_TOKEN} with each request")
   }
 
   fileprivate func hiddenHostNote(_ texts: [String], among localTasks: Set<String>) -> String? {
@@ -112,14 +119,15 @@ extension JobTask {
       + "find each other before they pass, write \"\(name)|any\""
   }
 
-  /// Only root, and a task beside its own template, could write in the host's directories.
+  /// Only root, and a task beside its own template or artifact, could write in the host's directories.
   fileprivate var readOnlyNote: String? {
     guard seesHostDirectories, config["writable_dirs"] == nil, config["readonly_root"] != true else { return nil }
 
-    let hasTemplateThere: Bool = templates.contains { template in
-      template.destPath?.split(separator: "/").first.map(Self.hostDirectories.contains) == true
+    let destinations: [String] = templates.compactMap(\.destPath) + artifacts.compactMap(\.relativeDest)
+    let hasFileThere: Bool = destinations.contains {
+      $0.split(separator: "/").first.map(Self.hostDirectories.contains) == true
     }
-    guard hasTemplateThere || ["root", "0"].contains(user) else { return nil }
+    guard hasFileThere || ["root", "0"].contains(user) else { return nil }
     return "the host's directories, such as /etc, are read-only for every user, also beside a template. If the task "
       + "writes in one, name it in writable_dirs; an empty list confirms that it does not"
   }

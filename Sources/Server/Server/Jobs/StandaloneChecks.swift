@@ -1,6 +1,8 @@
 internal import Codec
+internal import Explain
 public import Model
 internal import Scheduler
+internal import State
 
 /// What is wrong with a job in any cluster. Servers run these checks, and so does `job validate` where no agent answers.
 public enum StandaloneChecks {
@@ -15,12 +17,15 @@ public enum StandaloneChecks {
     job.addMeshTasks()
     job.fillRegistrationDefaults()
     let found = findings(of: job, given: given, driverFindings: driverFindings)
-    return (found.problems + newVersionProblems(of: job), found.warnings + job.safeDefaultNotes(after: nil))
+
+    // Only a cluster knows whether the volume admits a second writer at all.
+    let doubts: [String] = job.canaryWriterProblems(in: State().reader)
+    return (found.problems + newVersionProblems(of: job), found.warnings + doubts + job.safeDefaultNotes(after: nil))
   }
 
   /// What refuses a canonical job unless it repeats a stored version.
   static func newVersionProblems(of job: Job) -> [String] {
-    job.newVersionMistakes + job.canaryDiskProblems + ConstraintCheck.unknownNames(in: job)
+    job.ephemeralMountProblems + job.newVersionMistakes + job.canaryDiskProblems + ConstraintCheck.unknownNames(in: job)
   }
 
   /// - Parameters:

@@ -1,6 +1,7 @@
 import Codec
 import Glibc
 import HTTP
+import Model
 import TestKit
 import Testing
 
@@ -292,6 +293,20 @@ import Testing
       let alone = await runTool(["job", "validate", path], environment: ["NOMAD_ADDR": "http://127.0.0.1:1"])
       #expect(alone.status == 0 && alone.output.contains("Job validation successful"))
       #expect(alone.errors.hasPrefix("No agent answers, so only the jobspec itself was checked: "))
+    }
+  }
+
+  @Test func validateAddsItsOwnRulesToThoseOfAnOlderAgent() async throws {
+    try await withFile("job \"empty\" {}\n") { path in
+      let accepted: [String: [FakeAgent.Answer]] = ["PUT /v1/validate/job": [#"{"Warnings": "an old warning"}"#]]
+      let health: [String: [FakeAgent.Answer]] = ["GET /v1/agent/health": ["{}"]]
+
+      let older = try await FakeAgent.run(["job", "validate", path], accepted.merging(health) { $1 }).outcome
+      #expect(older.status == 0 && older.output.contains("an old warning"))
+      #expect(older.output.contains("Serai \(SeraiVersion.text) will refuse a new version of this job: "))
+
+      let unknown = try await FakeAgent.run(["job", "validate", path], accepted).outcome
+      #expect(unknown.status == 0 && !unknown.output.contains("will refuse"))
     }
   }
 

@@ -70,6 +70,50 @@ import Testing
     #expect(try found("--providers.nomad.endpoint.address=unix:///secrets/api.sock") == "")
   }
 
+  @Test func aCallOfTheAPIWithoutATokenIsNamed() throws {
+    #expect(try notes(Jobfile(task: template("server: 127.0.0.1:4646"))).contains("the API needs a token"))
+    #expect(try notes(Jobfile(task: template("server: 127.0.0.1:4646, token: a"))) == "")
+  }
+
+  @Test func aContainersOwnAddressIsNamed() throws {
+    let service = "service {\nname = \"a\"\nprovider = \"nomad\"\nport = 80\naddress_mode = \"driver\"\n}\n"
+    func found(_ mode: String) throws -> String {
+      try notes(Jobfile(task: service)) {
+        $0.driver = "docker"
+        $0.config["network_mode"] = .string(mode)
+      }
+    }
+    #expect(try found("bridge").contains("bridge_network_allow_routing"))
+    #expect(try !found("host").contains("bridge_network_allow_routing"))
+  }
+
+  @Test func anArtifactInAHostsDirectoryIsNamed() throws {
+    func found(_ place: String) throws -> String {
+      let artifact = "artifact {\nsource = \"https://example.com/a\"\ndestination = \"\(place)\"\n}\n"
+      return try notes(Jobfile(task: artifact)) { $0.driver = "exec" }
+    }
+    #expect(try found("usr/local/app").contains("writable_dirs"))
+    #expect(try !found("local/app").contains("writable_dirs"))
+  }
+
+  @Test func dataThatAJobWouldLoseIsNamedWithoutAnAgent() throws {
+    func problems(_ volume: String) throws -> String {
+      var job = try Jobfile().parsed()
+      job.taskGroups[0].tasks[0].driver = "docker"
+      job.taskGroups[0].tasks[0].config["volumes"] = [.string(volume)]
+      return StandaloneChecks.validate(job) { _ in ([], []) }.problems.joined()
+    }
+    #expect(try problems("pgdata:/data").contains("would lose its data"))
+    #expect(try problems("local/data:/data") == "")
+
+    func shared(canary: Int) throws -> String {
+      let group = "update { canary = \(canary) }\nvolume \"db\" {\ntype = \"host\"\nsource = \"db\"\n}\n"
+      return try notes(Jobfile(group: group, task: "volume_mount {\nvolume = \"db\"\ndestination = \"/db\"\n}\n"))
+    }
+    #expect(try shared(canary: 1).contains("its canary would write"))
+    #expect(try shared(canary: 0) == "")
+  }
+
   @Test func servicesThatFewerCallersFindAreNamed() throws {
     func service(_ fields: String) -> String { "service {\nname = \"peer\"\nprovider = \"nomad\"\n\(fields)\n}\n" }
     func listing(_ name: String) throws -> String {

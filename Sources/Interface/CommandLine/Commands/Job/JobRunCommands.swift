@@ -257,7 +257,10 @@ let jobValidate = Command(
 /// What an agent says of a job, or this program alone where no agent can be reached.
 private func validated(_ request: JobValidateRequest, _ invocation: Invocation) throws -> JobValidateResponse {
   do {
-    return try invocation.client.put("/v1/validate/job", body: request, namespace: request.job?.namespace)
+    var response: JobValidateResponse = try invocation.client.put(
+      "/v1/validate/job", body: request, namespace: request.job?.namespace)
+    if let job = request.job, isAgentOlder(invocation) { addOwnFindings(about: job, to: &response, invocation) }
+    return response
   } catch let error as HTTPClientError where [.unreachable, .nameNotFound, .timedOut].contains(error.kind) {
     guard let job = request.job else { throw error }
     invocation.terminal.printError("No agent answers, so only the jobspec itself was checked: \(error)")
@@ -266,6 +269,25 @@ private func validated(_ request: JobValidateRequest, _ invocation: Invocation) 
     (response.validationErrors, response.warnings) = (problems, Printed(list: warnings).text)
     return response
   }
+}
+
+private func isAgentOlder(_ invocation: Invocation) -> Bool {
+  func numbers(_ version: String) -> [Int] { version.split(separator: ".").compactMap { Int($0) } }
+
+  // An unhealthy agent has still validated the job, so that failure is no reason to stop.
+  guard let version = try? invocation.client.list("/v1/agent/health", [:]).headers["X-Serai-Version"] else {
+    return false
+  }
+  return numbers(version).lexicographicallyPrecedes(numbers(SeraiVersion.text))
+}
+
+/// Says before an upgrade what it will mean for the job. These are only warnings, because the cluster still takes the job.
+private func addOwnFindings(about job: Job, to response: inout JobValidateResponse, _ invocation: Invocation) {
+  let (problems, warnings) = invocation.offline.validate(job)
+  let known: [String] = response.warnings.split(separator: "\n").map(String.init)
+  let refusals: [String] = problems.map { "Serai \(SeraiVersion.text) will refuse a new version of this job: \($0)" }
+  let notes: [String] = warnings.filter { !known.contains($0) }.map { "with Serai \(SeraiVersion.text): \($0)" }
+  response.warnings = Printed(list: known + refusals + notes).text
 }
 
 let jobInspect = Command(
