@@ -41,12 +41,18 @@ public enum Files {
   public static func replace(_ path: String, with bytes: [UInt8], permissions: UInt32 = 0o600, durable: Bool = false)
     throws(SystemError)
   {
-    let temporary = path + ".new"
-    let file = try FileDescriptor.open(
-      temporary, [.writeOnly, .create, .truncate, .noFollow], permissions: permissions)
-    try file.writeAll(bytes)
-    if durable { try file.synchronizeData() }
-    try check(serai_renameat(at, temporary, at, path, 0), "rename", path)
+    // A name of its own, or writers at the same time would cut each other's file short, or rename it away.
+    let temporary = "\(path).\(String(UInt32.random(in: .min ... .max), radix: 16)).new"
+    let file = try FileDescriptor.open(temporary, [.writeOnly, .create, .exclusive], permissions: permissions)
+    do {
+      try file.writeAll(bytes)
+      if durable { try file.synchronizeData() }
+      try check(serai_renameat(at, temporary, at, path, 0), "rename", path)
+    } catch {
+      // It would hold room on a full disk.
+      try? remove(temporary)
+      throw error
+    }
     if durable { try FileDescriptor.open(parent(of: path), [.readOnly, .directory]).synchronize() }
   }
 

@@ -94,8 +94,6 @@ package final class DNSCatalogFile: Sendable {
         }
       } catch {
         failure = error
-        // It would hold room on a full disk.
-        try? Files.remove(path + ".new")
         state = State()
         return nil
       }
