@@ -101,6 +101,13 @@ struct BudgetCount {
     }
   }
 
+  /// A node whose devices have broken can no more run the group than one that is ineligible.
+  private func admitsRetry(_ node: Node) -> Bool {
+    let needed: UInt64 = group.tasks.flatMap { $0.resources?.devices ?? [] }.reduce(0) { $0 + ($1.count ?? 1) }
+    let healthy: Int = (node.nodeResources?.devices ?? []).flatMap(\.instances).count(where: \.healthy)
+    return node.schedulingEligibility == .eligible && healthy >= needed
+  }
+
   func judgeSystemJob(
     takenDown: Set<AuditedInstance>, fallen: Set<AuditedInstance>, into findings: inout DecisionAudit.Findings
   ) {
@@ -111,7 +118,7 @@ struct BudgetCount {
       let isLast = !allocations.contains { $0.nodeID == allocation.nodeID && $0.createIndex > allocation.createIndex }
       let isRetried = allocation.clientStatus == .failed && allocation.nextAllocation.isNone && isLast
       return !allocation.isServerTerminal
-        && (!allocation.isTerminal || isRetried && node.schedulingEligibility == .eligible)
+        && (!allocation.isTerminal || isRetried && admitsRetry(node))
     }
 
     let down = Set(wanted.map(AuditedInstance.init)).subtracting(serving).union(stopped)
