@@ -84,7 +84,7 @@ extension GroupRun {
       extra.removeAll { $0.place.index < count }
     } else {
       let ranks = Dictionary(uniqueKeysWithValues: extra.map { ($0.place, worth(of: $0)) })
-      extra.sort { (ranks[$0.place] ?? 0, $1.place.index) < (ranks[$1.place] ?? 0, $0.place.index) }
+      extra.sort { (ranks[$0.place] ?? .nothing, $1.place.index) < (ranks[$1.place] ?? .nothing, $0.place.index) }
       extra.removeLast(count)
     }
 
@@ -92,15 +92,21 @@ extension GroupRun {
     for member in extra where !isWorthKeeping(member) { retireSurplus(member) }
   }
 
+  private enum Worth: Comparable {
+    case nothing, leaving, starting, unchecked, unproven, available, beingReplaced, done
+  }
+
   /// A lower count removes what is worth least first. Where data belongs to an index, it removes exactly the highest ones: a high
   /// index that stayed would come back under the free low one, with other data.
-  private func worth(of member: Member) -> Int {
-    if goal.isLongRunning, goal.job.hasDataForEachIndex(in: goal.group) { return 0 }
-    guard let holder = member.liveHolder else { return member.holder.map(goal.isDone) == true ? 6 : 0 }
+  private func worth(of member: Member) -> Worth {
+    if goal.isLongRunning, goal.job.hasDataForEachIndex(in: goal.group) { return .nothing }
+    guard let holder = member.liveHolder else { return member.holder.map(goal.isDone) == true ? .done : .nothing }
 
-    if holder.isCutOff || holder.isForcedToMove || holder.isDown { return 1 }
-    if goal.isLongRunning, !holder.isSteady { return holder.mayServe ? 3 : 2 }
-    return member.successor?.isLive == true ? 5 : 4
+    if holder.isCutOff || holder.isForcedToMove || holder.isDown { return .leaving }
+    if goal.isLongRunning, !holder.isSteady { return holder.mayServe ? .unchecked : .starting }
+    // A program that keeps crashing serves between its crashes.
+    if goal.isLongRunning, !holder.isAvailable { return .unproven }
+    return member.successor?.isLive == true ? .beingReplaced : .available
   }
 
   /// Whether a surplus instance may run on while the new version can still fail to be prepared.
