@@ -191,7 +191,10 @@ extension Goal {
       let hasRelapsed = progress != nil && holder.version == target && holder.verdict == true
       record.standing = hasRelapsed ? .owed : .fallen
     }
-    if member.fit == .closed, record.standing == .owed, holder.isDown || !holder.isLive {
+    // A node whose data holds it to a failed version is still broken when it opens again.
+    if member.fit == .closed, record.standing == .owed, holder.isDown || !holder.isLive,
+      !version(for: member).isHeldByData
+    {
       record.standing = holder.isDown ? .fallen : .sound
     }
 
