@@ -12,7 +12,7 @@ enum Fate {
 }
 
 extension Goal {
-  /// How long a node that is back may take to say that work which was given up has succeeded after all.
+  /// How long a node that is back may take to say that a copy still runs there, or has succeeded after all.
   private static let resultDelay: Nanoseconds = .seconds(10)
 
   /// A system job has no `reschedule` block. Without any delay, a task that cannot run would fill the state with its attempts.
@@ -62,7 +62,7 @@ extension Goal {
   }
 
   private func awaitingResult(_ member: Member) -> Fate? {
-    for copy in member.copies where mayStillSucceed(copy) && copy.contact == .heard {
+    for copy in member.copies where copy.contact == .heard && (mayStillSucceed(copy) || copy.isLive && copy.isUnknown) {
       guard let lost = copy.stored, let since = copy.contactSince, world.now < since + Self.resultDelay else {
         continue
       }

@@ -54,6 +54,24 @@ import Testing
     #expect(cluster.running("a").count == 2)
   }
 
+  @Test(arguments: [JobType.batch, .service], [true, false])
+  func aSecondCopyWaitsForTheReportOfANodeThatIsBack(type: JobType, isReported: Bool) throws {
+    var cluster = Cluster()
+    try cluster.addNodes(1)
+    try cluster.run(job(type: type, count: 1))
+    try cluster.settle("a")
+    let original = try #require(cluster.running("a").first)
+    try cluster.setStatus(original.nodeID, .disconnected)
+    try cluster.evaluate("a", .nodeUpdate)
+
+    try cluster.setStatus(original.nodeID, .ready)
+    #expect(try cluster.evaluate("a", .nodeUpdate).plan.placements.isEmpty)
+
+    if isReported { try cluster.report(original.id, type == .batch ? .complete : .running) }
+    cluster.now = cluster.now + .seconds(11)
+    #expect(try cluster.evaluate("a", .nodeUpdate).plan.placements.count == (isReported ? 0 : 1))
+  }
+
   /// The unknown one has left its place to its replacement, whatever the new version says about others.
   @Test func aVersionThatReplacesNothingCountsWhatIsReplacedAlready() throws {
     var cluster = try silent(job()).cluster
