@@ -11,7 +11,8 @@ extension StoredJob {
   package var remedyForFailedDeployment: String {
     let remedy = "run a new version of the job"
     let earlier = versions.dropFirst()
-    let target = earlier.first(where: \.stable) ?? earlier.first { !isUnchanged(by: $0.reverted) }
+    let proven: UInt64? = records?.groups.values.compactMap(\.rollout.proven).min()
+    let target = earlier.first(where: \.stable) ?? earlier.first { $0.spec.value.version == proven }
     guard let target, let version = target.spec.value.version else { return remedy }
 
     // The same revert again would make no version. A changed `meta` also replaces the instances that the failure has left sick.

@@ -475,10 +475,7 @@ final class GroupStatus {
       note(HealthCondition(.rollout, "the deployment waits for other regions"))
     } else if let pause = deployment.operatorStep(for: counts.name, state) {
       // What a canary itself waits for says more, also if it is another group's.
-      let lacksCanary: Bool = deployment.taskGroups.values.contains {
-        $0.awaitsPromotion && $0.healthyAllocs < $0.desiredCanaries
-      }
-      let isWaitingForOperator: Bool = deployment.status == .paused || !lacksCanary
+      let isWaitingForOperator: Bool = deployment.status == .paused || deployment.obstacleToPromotion(state) == nil
       note(HealthCondition(isWaitingForOperator ? .rollout : .waiting, pause), explaining: .deployment)
     }
   }

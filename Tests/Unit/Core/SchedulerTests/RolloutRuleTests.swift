@@ -192,6 +192,45 @@ import Testing
     #expect(web.live.map(\.id) == [old[sick == 0 ? 1 : 0].id])
   }
 
+  @Test func aLowerCountRemovesAReplacementThatHasYetToProveItself() throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    let available = web.live[1]
+    try crash(web.live[0], in: &web)
+    try #require(web.live.count == 2)
+    try web.report(web.live[0])
+
+    try web.run(ServingCluster.job("a", count: 1))
+    #expect(web.live.map(\.id) == [available.id])
+  }
+
+  @Test(arguments: [true, false]) func aBrokenNodeCountsAgainIfItReturnsWithTheFailedVersionsData(hasData: Bool) throws
+  {
+    func job(_ release: String) -> Job {
+      ServingCluster.job(release, type: .system) {
+        $0.taskGroups[0].ephemeralDisk = EphemeralDisk()
+        $0.taskGroups[0].ephemeralDisk?.sticky = hasData
+      }
+    }
+    var web = try ServingCluster(job("a"))
+    try web.run(job("b"))
+    try web.prepare()
+    for old in web.cluster.allocations("web") where old.isServerTerminal { try web.cluster.report(old.id, .complete) }
+    let broken = try #require(web.live.first { $0.version == 1 })
+    try web.report(broken, passes: false, healthy: false)
+    try web.cluster.setDeployment(of: "web", .failed)
+
+    for eligibility in [NodeEligibility.ineligible, .eligible] {
+      var update = NodeEligibilityUpdate()
+      (update.node, update.eligibility) = (broken.nodeID, eligibility)
+      try web.cluster.apply(.nodeEligibilityUpdate(update))
+      try web.evaluate()
+    }
+
+    try web.run(job("c"))
+    try web.prepare()
+    #expect(web.releases.sorted() == (hasData ? ["a", "a", "c"] : ["a", "c", "c"]))
+  }
+
   @Test(arguments: [1, 4]) func aNewCountDoesNotDeployAFailedVersionAgain(count: Int) throws {
     var web = try ServingCluster(ServingCluster.job("a"))
     try web.run(ServingCluster.job("b"))
@@ -545,6 +584,19 @@ import Testing
       #expect(!web.cluster.reader.retriesUnchangedJob(key))
       #expect(try #require(web.cluster.reader.job(key)).remedyForFailedDeployment.hasSuffix(advice))
     }
+  }
+
+  @Test func withoutAStableVersionTheAdviceNamesTheProvenOne() throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    var stability = JobStability()
+    (stability.namespace, stability.jobID, stability.version, stability.stable) = ("default", "web", 0, false)
+    try web.cluster.apply(.jobStability(stability))
+
+    for release in ["b", "c"] {
+      try web.run(ServingCluster.job(release))
+      try web.cluster.setDeployment(of: "web", .failed)
+    }
+    #expect(try #require(web.stored).remedyForFailedDeployment.hasSuffix("`serai job revert -namespace default web 0`"))
   }
 
   /// Each of the three nodes has one instance, and none has the memory for the new version.
