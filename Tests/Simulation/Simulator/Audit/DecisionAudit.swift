@@ -30,7 +30,8 @@ struct DecisionAudit {
 
     switch entry {
     case .planResult(let plan):
-      noteOverdue(among: plan.changes.compactMap { before.allocation($0.id)?.value }, before, at: after.time)
+      let allocations = before.allocations(ofJob: JobKey(plan.namespace, plan.jobID)).map(\.value)
+      noteOverdue(among: allocations, before, at: after.time)
       judgePlacements(of: plan, before, &findings)
       judgeChanges(of: plan, before, after, &findings)
       judgeTurns(plan.templateOrders?.orders ?? [], before, after, &findings)
@@ -60,7 +61,7 @@ struct DecisionAudit {
     return findings
   }
 
-  /// A report, a registration or a stop ends the silence, which does not undo the failure.
+  /// A report, a registration or an order ends the silence, which does not undo the failure.
   private mutating func noteOverdue(among allocations: [StoredAllocation], _ state: StateReader, at time: Timestamp) {
     for allocation in allocations where allocation.job.value.type == .system && !allocation.isTerminal {
       let isHeard = state.contact(withNode: allocation.nodeID) == .heard
