@@ -360,9 +360,10 @@ import Testing
       let memory = 64 << 20
       let threads = Int(HostProcess.text("/proc/sys/kernel/threads-max").filter(\.isNumber)) ?? 0
       let pids = min(max(threads / 2, 4096), 1 << 21)
+      // The task is batch work, which an out-of-memory kill ends as a whole.
       let expected: Set<String> =
         Files.exists("/sys/fs/cgroup/cgroup.controllers")
-        ? ["memory.max \(memory)", "memory.swap.max 0", "memory.oom.group 0", "pids.max \(pids)"]
+        ? ["memory.max \(memory)", "memory.swap.max 0", "memory.oom.group 1", "pids.max \(pids)"]
         : [
           "memory/memory.limit_in_bytes \(memory)", "memory/memory.memsw.limit_in_bytes \(memory)",
           "memory/memory.swappiness 0", "cpu/cpu.shares 50", "pids/pids.max \(pids)",
