@@ -192,6 +192,18 @@ import Testing
     #expect(web.live.map(\.id) == [old[sick == 0 ? 1 : 0].id])
   }
 
+  @Test(arguments: [0, 1]) func aLowerCountRemovesAnInstanceThatServesBetweenItsCrashes(crashing: Int) throws {
+    var web = try ServingCluster(ServingCluster.job("a"))
+    let old = web.live
+    try web.report(old[crashing]) {
+      $0.taskStates["main"]?.restarts = 2
+      $0.condition?.unsettledTasks = ["main"]
+    }
+
+    try web.run(ServingCluster.job("a", count: 1))
+    #expect(web.live.map(\.id) == [old[1 - crashing].id])
+  }
+
   @Test func aLowerCountRemovesAReplacementThatHasYetToProveItself() throws {
     var web = try ServingCluster(ServingCluster.job("a"))
     let available = web.live[1]
