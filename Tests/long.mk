@@ -92,9 +92,9 @@ long.hang-ups.needs = integration-tests test-tools
 long.hang-ups.run = SERAI_ALL_SEEDS=1 $(RUN_TESTS) HangUpTests
 
 SANITIZED_SUITES ?= ^IntegrationTests
-# These measure jemalloc's heap, limit the agent's address space, or preload a library that intercepts the sanitizer's calls.
+# These measure the agent's memory, limit its address space, or preload a library that intercepts the sanitizer's calls.
 # HostRootTests would see the file that ThreadSanitizer makes in /tmp.
-UNSANITIZED_SUITES := HangUpTests SoakTests TemplateMemoryTests AgentCycleTests ParseBudgetTests \
+UNSANITIZED_SUITES := HangUpTests SoakTests ServerMemoryTests TemplateMemoryTests AgentCycleTests ParseBudgetTests \
   ClockFaultTests OutageTests SetupClusterTests DiskFaultTests TourTests HostRootTests
 RUN_SANITIZED = $(RUN_SUITES) --only '$(SANITIZED_SUITES)' --skip '$(call any_of,$(UNSANITIZED_SUITES))'
 long.tsan.about = the integration tests with agents and commands under ThreadSanitizer
