@@ -261,7 +261,7 @@ REASONS: dict[str, list[str]] = {
     "it needs a stopped server": ["operator raft (info|logs|migrate-backend|recover|state)"],
     "it needs a cluster with TLS or a gossip key": [
         r"\w+ /v1/agent/keyring/.*", "operator gossip keyring (install|list|remove|use)", "tls (ca replace|renew|status)",
-        "DELETE /v1/operator/join-token/:id",
+        "DELETE /v1/operator/join-token/:id", "GET /v1/nodes/collected",
     ],
     "it sets up hosts or other systems, or reads another cluster": ["setup .*", "migrate"],
     "it needs an identity provider, a webhook, a registry, a device or the autoscaler": [

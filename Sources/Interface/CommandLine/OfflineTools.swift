@@ -34,4 +34,7 @@ public protocol OfflineTools: Sendable {
 
   /// Carries out `setup join`, and returns the exit status.
   func joinCluster(token: String, flags: [String: [String]]) -> Int32
+
+  /// The ID of a join token; nil if the text is no whole token.
+  func id(ofJoinToken text: String) -> String?
 }

@@ -47,4 +47,6 @@ struct AgentTools: OfflineTools {
   func printJoinTokens(flags: [String: [String]]) -> Int32 { JoinCommands.token(flags) }
 
   func joinCluster(token: String, flags: [String: [String]]) -> Int32 { JoinCommands.join(token, flags) }
+
+  func id(ofJoinToken text: String) -> String? { JoinCommands.id(ofToken: text) }
 }

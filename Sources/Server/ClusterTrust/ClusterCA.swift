@@ -1,4 +1,5 @@
 internal import BaseEncoding
+public import Codec
 internal import Digests
 internal import Linux
 public import TLS
@@ -69,6 +70,13 @@ public struct ClusterCA: Sendable, Equatable {
   /// The code that proves that a holder of this CA has written `message`.
   func authenticationCode(of message: [UInt8]) throws -> [UInt8] {
     try Digest.hmac(Array("join token".utf8) + message, key: key, .sha256)
+  }
+
+  /// The ID of a new join token. Its second half is a code of its first, so that servers can tell it from a mistyped ID
+  /// although they store no tokens.
+  public func tokenID(beginningWith high: UInt64 = .random(in: 1 ... .max)) throws -> Identifier {
+    let code: [UInt8] = try Digest.hmac(Array("token id \(high)".utf8), key: key, .sha256)
+    return Identifier(high: high, low: code.prefix(MemoryLayout<UInt64>.size).reduce(0) { $0 << 8 | UInt64($1) })
   }
 
   private func signer(certifiedBy issuer: CertificateAndKey? = nil) throws -> CertificateAndKey {

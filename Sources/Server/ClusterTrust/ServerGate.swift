@@ -100,9 +100,15 @@ public final class ServerGate: Sendable {
     for connection in plain { connection.close(RPCError(.unavailable, "the servers use TLS from now on")) }
   }
 
+  private var trusted: [ClusterCA] { state.withLock { [$0.ca, $0.previousCA] }.compactMap { $0 } }
+
+  /// Whether a server of this cluster has made a join token with this ID.
+  public func hasMadeToken(_ id: Identifier) -> Bool {
+    trusted.contains { (try? $0.tokenID(beginningWith: id.high)) == id }
+  }
+
   /// Why a token is not valid at this time; nil if it is. The caller checks its role, and whether it was revoked.
   public func problem(with token: JoinToken, nodeSecret: Identifier = .none, at now: Timestamp) -> String? {
-    let trusted = state.withLock { [$0.ca, $0.previousCA] }.compactMap { $0 }
     guard trusted.contains(where: { token.isSigned(by: $0, nodeSecret: nodeSecret) }) else {
       return "its join token was not made by this cluster, or not for this machine"
     }

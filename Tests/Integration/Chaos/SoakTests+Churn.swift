@@ -280,7 +280,7 @@ private struct Churn {
     let snapshot = agent.scratch.folder + "/snapshot"
     try Files.replace(snapshot, with: try await ask(.get, "operator/snapshot").bytes)
     for (table, rows) in try SnapshotTool.inspect(snapshot).counts { counts["rows of \(table)"] = rows }
-    // A purged node is kept out until its pass expires, which is long after this test.
+    // A purged or collected node is remembered until its pass expires, which is long after this test.
     counts["rows of Revocations"] = nil
 
     let records = try await agent.scratch.run(

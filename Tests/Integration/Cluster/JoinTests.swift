@@ -149,17 +149,76 @@ import Testing
 
       // The node is ready a moment before its client has stored the pass.
       let pass: JoinToken = try await eventually("the pass replaces the token") {
-        JoinToken(try Files.readText(worker.dataFolder + "/client/join-token")).flatMap { $0.role == .pass ? $0 : nil }
+        try worker.storedToken().flatMap { $0.role == .pass ? $0 : nil }
       }
       try await first.succeeds("operator", "api", "-X", "POST", "/v1/node/\(pass.fields.id)/purge")
       try await worker.waitForLog("it was purged")
 
-      try await first.succeeds("setup", "revoke", "\(try #require(JoinToken(token)).fields.id)")
+      let id = try #require(JoinToken(token)).fields.id
+      let mistyped = try await first.serai(["setup", "revoke", "\(Identifier(high: id.high, low: id.low ^ 1))"])
+      #expect(mistyped.code == 1 && mistyped.errors.contains("nothing was revoked"), "\(mistyped)")
+      #expect(try await first.succeeds("setup", "revoke", token).contains("\(id)"))
+      try await first.succeeds("setup", "revoke", "\(id)")
       let refused = try await worker.setup("join", token)
       #expect(refused.code == 1 && refused.errors.contains("was revoked"), "\(refused)")
 
       try await worker.join(try #require(try await first.setup("token", "-client").joinTokens.first))
       try await first.waitForNodes(machines)
+    }
+  }
+
+  @Test func aCollectedNodeReturnsUntilItIsPurged() async throws {
+    try await withMachines(2) { _, machines in
+      let first = machines[0]
+      let worker = machines[1]
+      let token = try #require(try await first.setup("found", "-servers", "1").joinTokens.first)
+      try await first.start()
+      try await worker.join(token)
+
+      func collect() async throws -> Identifier {
+        try await worker.waitForLog(" registered")
+        let id = try #require(try worker.storedToken()).fields.id
+        try await worker.stop()
+        try await until("the node is collected") {
+          try await first.succeeds("system", "gc")
+          return try await first.succeeds("operator", "api", "/v1/nodes/collected").contains("\(id)")
+        }
+        return id
+      }
+      _ = try await collect()
+      try await worker.start()
+      try await first.waitForNodes(machines)
+
+      try await first.succeeds("operator", "api", "-X", "POST", "/v1/node/\(try await collect())/purge")
+      #expect(try await !first.succeeds("operator", "api", "/v1/nodes/collected").contains(worker.name))
+      try await worker.start()
+      try await worker.waitForLog("it was purged")
+    }
+  }
+
+  @Test func aGrownClusterIsKnownToItsClientsAndCanBeFoundedAgain() async throws {
+    try await withMachines(4) { _, machines in
+      let servers = Array(machines[..<3])
+      let worker = machines[3]
+      func join(by issuer: JoiningMachine) async throws {
+        for server in servers where server !== issuer {
+          try await server.join(try #require(try await issuer.setup("token", "-server").joinTokens.first))
+        }
+        try await issuer.waitForVoters(3)
+      }
+      let token = try #require(try await servers[0].setup("found", "-servers", "1").joinTokens.first)
+      try await servers[0].start()
+      try await worker.join(token)
+      try await worker.waitForLog(" registered")
+      try await join(by: servers[0])
+      try await until("the pass names all servers") { try worker.storedToken()?.fields.servers.count == 3 }
+
+      for server in servers { try await server.stop() }
+      for server in servers { try Files.removeTree(server.dataFolder + "/server") }
+      try Files.removeTree(servers[0].configurationFolder)
+      #expect(try await servers[1].setup("found").code == 0)
+      try await servers[1].start()
+      try await join(by: servers[1])
     }
   }
 
@@ -299,6 +358,9 @@ import Testing
       try #require(tokens.count == 3)
       expectRefusal(try await first.setup("token", "-server", "-ttl", "0"), "must expire")
       expectRefusal(try await first.setup("join", tokens[0]), "belongs to a cluster already")
+
+      try other.configure(server(expect: 0, joining: first))
+      expectRefusal(try await other.setup("found"), "bootstrap_expect = 0")
 
       expectRefusal(try await other.setup("join", String(tokens[2].dropLast(5))), "not a whole join token")
       try other.configure("client {\n enabled = true\n node_pool = \"gpu\"\n}")

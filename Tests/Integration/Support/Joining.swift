@@ -1,3 +1,4 @@
+import ClusterTrust
 import Glibc
 import Linux
 import Synchronization
@@ -44,6 +45,9 @@ final class JoiningMachine: Sendable {
 
   /// The log of the last start.
   var log: String { process.withLock { $0?.log }.flatMap { try? Files.readText($0) } ?? "" }
+
+  /// The client's join token or pass.
+  func storedToken() throws -> JoinToken? { JoinToken(try Files.readText(dataFolder + "/client/join-token")) }
 
   /// Writes a configuration as an operator would.
   func configure(_ text: String) throws {

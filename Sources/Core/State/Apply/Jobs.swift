@@ -196,6 +196,7 @@ extension State {
     for id in payload.allocations { removeAllocation(id, &changes) }
     for id in payload.evaluations { removeEvaluation(id, &changes) }
     for id in payload.deployments { removeDeployment(id, &changes) }
+    notePasses(ofCollected: payload.nodes.compactMap { reader.node($0) }, &changes)
     for id in payload.nodes { removeNode(id, &changes) }
     for id in payload.csiPlugins { remove(Name(id), from: CSIPluginTable.self, &changes) }
     for name in payload.jobs { removeJob(JobKey(name.namespace, name.id), &changes) }

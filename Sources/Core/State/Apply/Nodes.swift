@@ -18,7 +18,7 @@ extension State {
       node.createIndex = reader.index
       node.events = []
       stamp.addEvent("Node registered", subsystem: "Cluster", to: &node)
-      forgetPurge(of: node.id, &changes)
+      forgetRemoval(of: node.id, &changes)
     }
     node.statusUpdatedAt = reader.time.nanoseconds / 1_000_000_000
     node.modifyIndex = reader.index
@@ -79,7 +79,7 @@ extension State {
   private var stamp: Stamp { Stamp(index: reader.index, time: reader.time) }
 
   mutating func apply(_ payload: NodeDeregistration, _ changes: inout Changes) throws(StateError) {
-    for id in payload.nodes where reader.nodes[id] == nil { throw .noSuchNode(id) }
+    for id in payload.nodes where reader.nodes[id] == nil && !reader.isCollected(id) { throw .noSuchNode(id) }
     for id in payload.nodes { removeNode(id, &changes) }
     if let end = payload.revokedUntil { revokePasses(of: payload.nodes, until: end, &changes) }
     put(payload.evaluations, &changes)

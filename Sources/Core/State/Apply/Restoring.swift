@@ -55,6 +55,7 @@ extension State {
     // The log may still hold entries of the newer format.
     let logFormat = max(reader.logFormat, restored.reader.logFormat)
     let clusterID = restored.reader.clusterID.isNone ? reader.clusterID : restored.reader.clusterID
+    let replaced: StateReader = reader
     reader = restored.reader
     reader.clusterID = clusterID
     reader.logFormat = logFormat
@@ -67,6 +68,7 @@ extension State {
     // Whoever waits for a change of any table has one.
     let highest = Table.allCases.map { Int($0.rawValue) }.max() ?? 0
     reader.tableIndexes = [UInt64](repeating: index, count: highest + 1)
+    keepRevocations(of: replaced, &changes)
     changes.isRestoration = true
   }
 }

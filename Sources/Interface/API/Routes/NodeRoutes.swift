@@ -15,6 +15,11 @@ let nodeRoutes: [Route] = [
       of: state.nodes, within: try request.identifierRange, index: index, select: { $1.value }, record: { $0 },
       show: try request.nodeStub())
   }.measured("client.list", "node.list").filtered().inline { _, state in state.nodes.count },
+  Route([.get], "/v1/nodes/collected", .server, .cluster(.nodeRead)) { request, context in
+    let (state, index) = try await request.read(context, tables: .revocations)
+    let nodes: [JSONValue] = state.collectedNodes.map { ["ID": .string($0.id.description), "Name": .string($0.name)] }
+    return try request.json(JSONValue.array(nodes), headers: request.indexHeaders(index))
+  },
   Route([.put, .post], "/v1/nodes/end-hold", .server, .cluster(.nodeWrite)) { request, context in
     let result = try await context.theServer().nodes.endHold()
 

@@ -23,9 +23,14 @@ public enum JoinCommands {
         throw ConfigurationError(
           "\(machine.configurationPath) has bootstrap_expect = \(expected): leave -servers out, or change the file")
       }
+      if machine.kept?.configuration.server.bootstrapExpect == 0, !machine.pool.hasPeers {
+        throw ConfigurationError(
+          "\(machine.configurationPath) has bootstrap_expect = 0, so no cluster would begin: set it to the number of servers"
+        )
+      }
       var file = MachineFile(dataDirectory: machine.dataDirectory, address: try address(flags, machine))
       file.server = JoinToken.Invitation()
-      file.server?.bootstrapExpect = count ?? 3
+      file.server?.bootstrapExpect = count ?? TokenIssuer.defaultServerCount
 
       try machine.prepareDataDirectory()
       // Its peers would be cut off. The agent closes the cluster together with them.
@@ -149,6 +154,12 @@ public enum JoinCommands {
       }
       return paragraphs
     }
+  }
+
+  /// The ID of a join token; nil if the text is no whole token.
+  public static func id(ofToken text: String) -> String? {
+    TLSLibrary.load()
+    return JoinToken(text)?.fields.id.description
   }
 
   /// Throws if the operator's configuration would not join with this token, before the token is used up.

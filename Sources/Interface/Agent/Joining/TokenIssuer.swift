@@ -8,6 +8,7 @@ internal import Server
 /// Makes join tokens from a server's files, without asking its agent.
 struct TokenIssuer {
   static let defaultLifetime: Nanoseconds = .hours(24)
+  static let defaultServerCount: Int = 3
 
   private let settings: Settings
   private let ca: ClusterCA
@@ -26,7 +27,7 @@ struct TokenIssuer {
 
   /// A token for any number of clients.
   func clientToken(pool: String) throws -> JoinToken {
-    var fields = commonFields()
+    var fields = try commonFields()
     fields.nodePool = pool
     // A scaling group must grow while this server is away, and after it was replaced.
     fields.servers += peerAddresses
@@ -44,18 +45,20 @@ struct TokenIssuer {
     invitation.gossipAddress = settings.listeners.serf
     invitation.authoritativeRegion =
       section.authoritativeRegion.isEmpty ? configuration.region : section.authoritativeRegion
-    // A second server that expects one would begin a cluster of its own.
-    invitation.bootstrapExpect = newRegion?.servers ?? (section.bootstrapExpect == 1 ? 0 : section.bootstrapExpect)
+    // A second server that expects one would begin a cluster of its own. Servers that expect none could not begin
+    // the empty cluster that a restore needs.
+    let ownCount: Int = section.bootstrapExpect > 1 ? section.bootstrapExpect : Self.defaultServerCount
+    invitation.bootstrapExpect = newRegion?.servers ?? ownCount
 
-    var fields = commonFields()
+    var fields = try commonFields()
     fields.region = newRegion?.name ?? configuration.region
     fields.invitation = invitation
     return try JoinToken(.server, fields, signedBy: ca)
   }
 
-  private func commonFields() -> JoinToken.Fields {
+  private func commonFields() throws -> JoinToken.Fields {
     var fields = JoinToken.Fields()
-    fields.id = .random()
+    fields.id = try ca.tokenID()
     fields.region = settings.configuration.region
     fields.servers = [settings.advertisedRPC(port: UInt16(clamping: settings.configuration.ports.rpc))]
     fields.enforcesACLs = settings.configuration.acl.enabled == true

@@ -78,6 +78,12 @@ package actor ClusterAccess {
   /// Whether the servers must have a certificate of the token's CA.
   var hasToken: Bool { token != nil }
 
+  /// Whether a registration would bring a pass with more servers. After a restart, the client knows only those of its pass.
+  func passLacks(anyOf servers: [String]) -> Bool {
+    guard let token, token.role == .pass else { return false }
+    return !servers.allSatisfy(token.fields.servers.contains)
+  }
+
   /// Adds the token to a registration.
   func complete(_ request: NodeRegisterRequest) -> NodeRegisterRequest {
     var complete = request

@@ -228,7 +228,7 @@ public struct Joining: Subsystem {
   /// Servers that wait for different numbers wait for ever.
   private func logMismatchedBootstrapExpect(than expect: Int) async {
     for other in links.pool
-    where other.status == .alive && other.region == configuration.region && other.expect > 1 && other.expect != expect
+    where other.status == .alive && other.region == configuration.region && other.expect != expect
       && !disagreeing.contains(other.id)
     {
       // One that has a cluster takes this server in, whatever it says.

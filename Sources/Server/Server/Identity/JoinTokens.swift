@@ -7,14 +7,15 @@ internal import Transport
 
 /// What servers do with join tokens: they admit servers and nodes by them, give nodes their passes, and revoke them.
 extension IdentityEndpoints {
-  /// A purge is remembered for as long.
-  static let passLifetime: Nanoseconds = .hours(2 * 8760)
   /// A younger pass is not renewed, so that most registrations cost no signature and no write on the node.
   private static let passRenewalAge: Nanoseconds = .hours(30 * 24)
 
   /// Makes a token useless from now on. The machines that it has admitted stay.
   public func revokeJoinToken(_ id: Identifier) async throws(ServerError) -> UInt64 {
-    try await core.propose(.trustChange(TrustChange.with { $0.revoked = id })).index
+    guard configuration.gate?.hasMadeToken(id) == true else {
+      throw ServerError(.notFound, "this cluster has made no join token with the ID \(id), so nothing was revoked")
+    }
+    return try await core.propose(.trustChange(TrustChange.with { $0.revoked = id })).index
   }
 
   /// Why a node's join token does not admit it; nil if it does.
@@ -37,19 +38,20 @@ extension IdentityEndpoints {
   }
 
   /// The pass for a node whose registration has been accepted. Empty if it needs none, or its own is still good.
-  func pass(for request: NodeRegisterRequest) throws -> String {
+  /// - Parameter servers: those that the node is told of. It registers again while its pass lacks any of them.
+  func pass(for request: NodeRegisterRequest, naming servers: [String]) throws -> String {
     guard request.keepsPass, let gate = configuration.gate, gate.mode == .closed, let ca = gate.ca else { return "" }
 
     var fields = JoinToken.Fields()
     fields.id = request.node.id
     fields.region = configuration.region
     fields.nodePool = "\(Self.pool(of: request.node))"
-    fields.servers = peerAddresses.sorted()
-    fields.expiry = now + Self.passLifetime
+    fields.servers = Set(peerAddresses + servers).sorted()
+    fields.expiry = now + Node.passLifetime
 
     if let held = JoinToken(request.joinToken), held.role == .pass, held.isSigned(by: ca, nodeSecret: request.secretID),
       held.fields.nodePool == fields.nodePool, held.fields.servers == fields.servers,
-      let expiry = held.fields.expiry, expiry + Self.passRenewalAge > now + Self.passLifetime
+      let expiry = held.fields.expiry, expiry + Self.passRenewalAge > now + Node.passLifetime
     {
       return ""
     }

@@ -124,9 +124,9 @@ public struct NodeEndpoints: Subsystem {
     -> (evaluations: [Identifier], index: UInt64, lostData: [NodeData])
   {
     let lostData = await clients.data(onNode: id).filter { $0.role != .spare }
-    let lastPassExpiry = now + IdentityEndpoints.passLifetime
+    let lastPassExpiry = now + Node.passLifetime
     let applied = try await core.propose { state throws(ServerError) in
-      guard state.node(id) != nil else { throw ServerError(.notFound, "node not found") }
+      guard state.node(id) != nil || state.isCollected(id) else { throw ServerError(.notFound, "node not found") }
       var payload = NodeDeregistration()
       payload.nodes = [id]
       // Without a CA there are no passes.

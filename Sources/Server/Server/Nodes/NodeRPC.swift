@@ -28,7 +28,7 @@ struct NodeRPC: Subsystem {
         throw RPCError(.invalid, refusal)
       }
       var answer = try await registerNode(registration, isVouchedFor: request.isVouchedFor)
-      answer.pass = try identities.pass(for: registration)
+      answer.pass = try identities.pass(for: registration, naming: answer.servers)
       return Binary.encode(answer)
     }
     // A leader of 0.5 accepts any client.

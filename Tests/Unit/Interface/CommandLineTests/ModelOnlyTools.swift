@@ -40,4 +40,5 @@ struct ModelOnlyTools: OfflineTools {
   func foundCluster(flags: [String: [String]]) -> Int32 { 1 }
   func printJoinTokens(flags: [String: [String]]) -> Int32 { 1 }
   func joinCluster(token: String, flags: [String: [String]]) -> Int32 { 1 }
+  func id(ofJoinToken text: String) -> String? { nil }
 }

@@ -39,7 +39,7 @@ import Transport
 
     func token(_ role: JoinToken.Role = .client, by other: ClusterCA? = nil) throws -> JoinToken {
       var fields = JoinToken.Fields()
-      fields.id = .random()
+      fields.id = try ca.tokenID()
       fields.region = "global"
       fields.nodePool = "default"
       fields.expiry = cluster.clock.now + .hours(1)
