@@ -222,8 +222,8 @@ extension ClusterWorkload {
     }
     update.taskStates = ["main": task]
     if simulator.plan.hasRollouts { update.condition = run.rollout.condition }
-    let isDeployed = !run.allocation.value.deploymentID.isNone || simulator.plan.hasRollouts
-    if isDeployed, run.hasFailed || run.isHealthy != nil {
+    let isJudged = run.allocation.value.isJudgedByNode || simulator.plan.hasRollouts
+    if isJudged, run.hasFailed || run.isHealthy != nil {
       var health = AllocDeploymentStatus()
       health.healthy = !run.hasFailed
       health.timestamp = Timestamp(nanoseconds: SimulatedClock.wall(now, error: 0))

@@ -60,7 +60,7 @@ struct SimulatedNode {
     guard index >= reportedAt, reports[allocation.id] == nil, let run = runs[allocation.id], run.phase == .running
     else { return false }
     let lacksHealth =
-      run.isHealthy != nil && !allocation.deploymentID.isNone && allocation.deploymentStatus?.healthy == nil
+      run.isHealthy != nil && allocation.isJudgedByNode && allocation.deploymentStatus?.healthy == nil
     return allocation.clientStatus == .pending || lacksHealth
   }
 
@@ -109,4 +109,9 @@ extension SimulatedNode {
     if plan.hasVolumes { node.addPlugin(attaches: plan.attachesVolumes) }
     registration = node
   }
+}
+
+extension StoredAllocation {
+  /// Nodes report the health of every service, and of other jobs only in a deployment.
+  var isJudgedByNode: Bool { !deploymentID.isNone || job.value.type == .service }
 }
