@@ -36,7 +36,8 @@ extension VolumeBackupEndpoints {
           }
           if reader.isBackupDue(volume, at: now) { await beginDueBackup(of: volume) }
         }
-        known = Set(volumes.compactMap(\.transfer?.id))
+        // No key path: Swift 6.3's runtime copies this optional between buffers that overlap.
+        known = Set(volumes.compactMap { $0.transfer?.id })
         await waitForChange(since: mark, for: volumes.isEmpty ? .hours(1) : .seconds(1))
       }
     }
