@@ -249,7 +249,10 @@ extension StateReader {
       $0.value.groupName == group.name && !$0.value.isTerminal && !$0.value.isStandby
         && $0.value.deploymentStatus?.canary != true
     }
-    return live == 1 && group.count ?? 1 > group.update?.maxParallel ?? 1
+    // A lower count waits for the promotion.
+    let isCountHeld: Bool = currentDeployment(ofJob: allocation.jobKey)?.taskGroups[group.name]?.awaitsPromotion == true
+    let count: Int = max(group.count ?? 1, isCountHeld ? allocation.group?.count ?? 1 : 0)
+    return live == 1 && count > group.update?.maxParallel ?? 1
   }
 
   /// Such an instance uses up the disruption budget until an operator acts.
