@@ -74,8 +74,9 @@ public struct ClusterCA: Sendable, Equatable {
 
   /// The ID of a new join token. Its second half is a code of its first, so that servers can tell it from a mistyped ID
   /// although they store no tokens.
-  public func tokenID(beginningWith high: UInt64 = .random(in: 1 ... .max)) throws -> Identifier {
-    let code: [UInt8] = try Digest.hmac(Array("token id \(high)".utf8), key: key, .sha256)
+  /// - Parameter region: that of the server that makes the token. Only a revocation there has an effect.
+  public func tokenID(region: String, beginningWith high: UInt64 = .random(in: 1 ... .max)) throws -> Identifier {
+    let code: [UInt8] = try Digest.hmac(Array("token id \(high) \(region)".utf8), key: key, .sha256)
     return Identifier(high: high, low: code.prefix(MemoryLayout<UInt64>.size).reduce(0) { $0 << 8 | UInt64($1) })
   }
 

@@ -102,9 +102,9 @@ public final class ServerGate: Sendable {
 
   private var trusted: [ClusterCA] { state.withLock { [$0.ca, $0.previousCA] }.compactMap { $0 } }
 
-  /// Whether a server of this cluster has made a join token with this ID.
+  /// Whether a server of this region has made a join token with this ID.
   public func hasMadeToken(_ id: Identifier) -> Bool {
-    trusted.contains { (try? $0.tokenID(beginningWith: id.high)) == id }
+    trusted.contains { (try? $0.tokenID(region: endpoint.ourselves.region, beginningWith: id.high)) == id }
   }
 
   /// Why a token is not valid at this time; nil if it is. The caller checks its role, and whether it was revoked.

@@ -256,6 +256,11 @@ import Testing
       try await until("east reaches west", orSay: { east.log + west.log }) {
         try await east.serai(["node", "status", "-region", "west"]).output.contains(west.name)
       }
+
+      let token = try #require(try await west.setup("token", "-client").joinTokens.first)
+      let elsewhere = try await east.serai(["setup", "revoke", token])
+      #expect(elsewhere.code == 1 && elsewhere.errors.contains("-region"), "\(elsewhere)")
+      try await east.succeeds("setup", "revoke", "-region", "west", token)
     }
   }
 

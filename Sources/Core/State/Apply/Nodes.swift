@@ -79,7 +79,8 @@ extension State {
   private var stamp: Stamp { Stamp(index: reader.index, time: reader.time) }
 
   mutating func apply(_ payload: NodeDeregistration, _ changes: inout Changes) throws(StateError) {
-    for id in payload.nodes where reader.nodes[id] == nil && !reader.isCollected(id) { throw .noSuchNode(id) }
+    // A pass outlives the record of its node.
+    for id in payload.nodes where reader.nodes[id] == nil && payload.revokedUntil == nil { throw .noSuchNode(id) }
     for id in payload.nodes { removeNode(id, &changes) }
     if let end = payload.revokedUntil { revokePasses(of: payload.nodes, until: end, &changes) }
     put(payload.evaluations, &changes)

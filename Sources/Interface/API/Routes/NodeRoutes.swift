@@ -120,7 +120,8 @@ let nodeRoutes: [Route] = [
     return try request.json(preview)
   },
   Route([.put, .post], "/v1/node/:id/purge", .server, .cluster(.nodeWrite)) { request, context in
-    let result = try await context.theServer().nodes.purgeNode(try request.identifier("id", "node"))
+    let result = try await context.theServer().nodes.purgeNode(
+      try request.identifier("id", "node"), force: try request.flag("force"))
     let warnings = request.redacting(result.lostData).map { item in
       "the purged node \(item.role == .only ? "had" : "may have had") the only copy of \(item.title)"
     }

@@ -58,7 +58,7 @@ struct TokenIssuer {
 
   private func commonFields() throws -> JoinToken.Fields {
     var fields = JoinToken.Fields()
-    fields.id = try ca.tokenID()
+    fields.id = try ca.tokenID(region: settings.configuration.region)
     fields.region = settings.configuration.region
     fields.servers = [settings.advertisedRPC(port: UInt16(clamping: settings.configuration.ports.rpc))]
     fields.enforcesACLs = settings.configuration.acl.enabled == true

@@ -21,6 +21,8 @@ package actor ClusterAccess {
   private let store: ClientStore
   private let log: Logger
   private var hasRegistered: Bool = false
+  /// The servers that the last heartbeat has named.
+  private var lastServers: Set<String> = []
   /// The servers that the token names.
   private nonisolated let named: [String]
   private nonisolated let isNewToken: Bool
@@ -78,9 +80,11 @@ package actor ClusterAccess {
   /// Whether the servers must have a certificate of the token's CA.
   var hasToken: Bool { token != nil }
 
-  /// Whether a registration would bring a pass with more servers. After a restart, the client knows only those of its pass.
-  func passLacks(anyOf servers: [String]) -> Bool {
-    guard let token, token.role == .pass else { return false }
+  /// Whether to register again for a pass with more servers. After a restart, the client knows only those of its pass.
+  func needsPass(naming servers: [String]) -> Bool {
+    // Servers that were opened again give no passes, so each list is asked for once.
+    defer { lastServers = Set(servers) }
+    guard let token, token.role == .pass, lastServers != Set(servers) else { return false }
     return !servers.allSatisfy(token.fields.servers.contains)
   }
 

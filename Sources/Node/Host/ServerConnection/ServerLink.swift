@@ -499,7 +499,7 @@ package actor ServerLink {
       await remember(answer)
       learn(answer.servers)
       heard(answer, over: connection)
-      let needsNewPass: Bool = await access?.passLacks(anyOf: answer.servers) == true
+      let needsNewPass: Bool = await access?.needsPass(naming: answer.servers) == true
       if hasUnreportedChange || needsNewPass { Task { await registerAgain() } }
       if movesToFreshServer(from: connection) {
         throw RPCError(.cancelled, "another server takes its share of the clients")

@@ -13,7 +13,10 @@ extension IdentityEndpoints {
   /// Makes a token useless from now on. The machines that it has admitted stay.
   public func revokeJoinToken(_ id: Identifier) async throws(ServerError) -> UInt64 {
     guard configuration.gate?.hasMadeToken(id) == true else {
-      throw ServerError(.notFound, "this cluster has made no join token with the ID \(id), so nothing was revoked")
+      throw ServerError(
+        .notFound,
+        "nothing was revoked: region \"\(configuration.region)\" has made no join token with the ID \(id). "
+          + "Check the ID, or name the -region of the server that made it")
     }
     return try await core.propose(.trustChange(TrustChange.with { $0.revoked = id })).index
   }

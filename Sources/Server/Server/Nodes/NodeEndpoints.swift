@@ -119,18 +119,24 @@ public struct NodeEndpoints: Subsystem {
   }
 
   /// Forgets a node; what it ran is replaced elsewhere.
+  /// - Parameter force: revokes the pass even of a node that the servers do not know, such as one that joined after a snapshot.
   /// - Returns: in `lostData`, the volumes and disks of which the node had, or may have had, the only copy.
-  public func purgeNode(_ id: Identifier) async throws(ServerError)
+  public func purgeNode(_ id: Identifier, force: Bool = false) async throws(ServerError)
     -> (evaluations: [Identifier], index: UInt64, lostData: [NodeData])
   {
     let lostData = await clients.data(onNode: id).filter { $0.role != .spare }
     let lastPassExpiry = now + Node.passLifetime
     let applied = try await core.propose { state throws(ServerError) in
-      guard state.node(id) != nil || state.isCollected(id) else { throw ServerError(.notFound, "node not found") }
+      // Without a CA there are no passes.
+      let hasPasses: Bool = state.clusterCA != nil
+      guard state.node(id) != nil || state.isCollected(id) || force && hasPasses else {
+        let advice: String = hasPasses ? ": to keep out a node that a restore has forgotten, add ?force=true" : ""
+        throw ServerError(.notFound, "node not found" + advice)
+      }
+
       var payload = NodeDeregistration()
       payload.nodes = [id]
-      // Without a CA there are no passes.
-      if state.clusterCA != nil { payload.revokedUntil = lastPassExpiry }
+      if hasPasses { payload.revokedUntil = lastPassExpiry }
       var random = RandomSource()
       payload.evaluations = nodeEvaluations(id, state, random: &random.bits)
       return .nodeDeregistration(payload)

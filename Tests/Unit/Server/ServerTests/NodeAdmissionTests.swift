@@ -39,7 +39,7 @@ import Transport
 
     func token(_ role: JoinToken.Role = .client, by other: ClusterCA? = nil) throws -> JoinToken {
       var fields = JoinToken.Fields()
-      fields.id = try ca.tokenID()
+      fields.id = try ca.tokenID(region: "global")
       fields.region = "global"
       fields.nodePool = "default"
       fields.expiry = cluster.clock.now + .hours(1)
@@ -123,6 +123,18 @@ import Transport
       let next = try await closed.register(id, try closed.token().text)
       try await closed.collect(id)
       try await closed.register(id, next)
+    }
+  }
+
+  @Test func anUnknownNodeIsPurgedOnlyByForce() async throws {
+    try await Closed.with { closed in
+      let server = closed.cluster.server
+      let id = Identifier.random()
+      let error = await #expect(throws: ServerError.self) { try await server.nodes.purgeNode(id) }
+      #expect(error?.message.contains("force=true") == true && !server.reader.isRevoked(id))
+
+      _ = try await server.nodes.purgeNode(id, force: true)
+      #expect(server.reader.isRevoked(id))
     }
   }
 
