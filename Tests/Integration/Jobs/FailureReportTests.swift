@@ -22,11 +22,13 @@ import Testing
   @Test func aFailedDeploymentSaysWhyAlsoAfterItsRollback() async throws {
     try await Scratch.with { scratch in
       let agent = try await Agent.development(scratch)
-      try await agent.succeeds("job", "run", try scratch.write("web.nomad.hcl", Self.job("exec sleep 86400")))
+      let good = try scratch.write("web.nomad.hcl", Self.job("exec sleep 86400"))
+      #expect(try await agent.succeeds("job", "run", good).contains("created"))
       let bad = try scratch.write("web.nomad.hcl", Self.job("echo no such table >&2; exit 7"))
       let run = try await agent.serai("job", "run", bad)
       #expect(run.code == 1 && run.output.contains("task \"web\" exited with status 7"), "\(run)")
-      #expect(run.output.contains("created") && !run.output.contains("modified"), "\(run)")
+      // The new allocation may not be listed: it belongs to the evaluation that starts it, as soon as that has run.
+      #expect(!run.output.contains("modified"), "\(run)")
 
       let deployments = try await agent.get("/v1/job/web/deployments").arrayValue ?? []
       let id = try #require(deployments.first { $0["Status"] == "failed" }?["ID"]?.stringValue)
