@@ -7,7 +7,7 @@ internal import State
 struct DiskController {
   /// The jobs that have disks, or had them in some version.
   private var watched: Set<JobKey> = []
-  private var changed: Set<JobKey> = []
+  private var changed: OrderedTable<JobKey, Bool> = .init()
 
   var isQuiet: Bool { changed.isEmpty }
 
@@ -19,7 +19,7 @@ struct DiskController {
     for (_, allocation) in state.allocations where allocation.value.retainsDisk {
       watched.insert(allocation.value.jobKey)
     }
-    changed = watched
+    for key in watched { changed.set(key, true) }
   }
 
   mutating func note(_ change: Changes.Change, _ state: StateReader) {
@@ -48,12 +48,13 @@ struct DiskController {
 
   mutating func note(_ key: JobKey) {
     guard watched.contains(key) else { return }
-    changed.insert(key)
+    changed.set(key, true)
   }
 
-  /// The next entry that a job's disks need; nil when none does.
+  /// The next entry that a job's disks need; nil if none of this step's jobs does. Unless it `isQuiet` then, more jobs wait.
   mutating func next(_ state: StateReader) -> LogEntry? {
-    while let key = changed.min() {
+    for _ in 0..<Duties.jobsPerStep {
+      guard let key = changed.lowest?.key else { break }
       changed.remove(key)
       if state.job(key) == nil { watched.remove(key) }
       if let change = DiskChange(for: key, in: state) { return .diskChange(change) }

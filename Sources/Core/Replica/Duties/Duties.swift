@@ -20,6 +20,10 @@ package struct Duties: Sendable {
     case proceed
   }
 
+  /// The most jobs that a duty looks at in one call of `next`. A new leader looks at all, which takes seconds in a large cluster.
+  /// It sends no heartbeat during a call, so its followers would elect another leader, who would begin again.
+  static let jobsPerStep: Int = 16
+
   var heartbeats: Heartbeats
   private(set) var queue: WaitQueue = .init()
   private(set) var dependencies: DependencyWatch = DependencyWatch()
@@ -129,6 +133,7 @@ package struct Duties: Sendable {
     }
     // Drains, the scheduler and garbage collection all go by the disks.
     if let entry = disks.next(state.reader) { return .propose(entry) }
+    if !disks.isQuiet { return .proceed }
     if let entry = restarts.next(state.reader, now: now) { return .propose(entry) }
     if let entry = drains.next(state.reader, now: now, random: &random) {
       return .propose(entry)
@@ -149,6 +154,7 @@ package struct Duties: Sendable {
       lastScheduled = nil
       return .propose(entry)
     }
+    if !instances.isQuiet { return .proceed }
 
     // An operator may have all evaluations wait.
     let isIdle: Bool = queue.isQuiet || state.reader.schedulerConfiguration.pauseEvalBroker

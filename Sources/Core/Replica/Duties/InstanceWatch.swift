@@ -71,14 +71,15 @@ struct InstanceWatch {
     if let time { timers.set(Timer(time: time, job: key), true) }
   }
 
-  /// The next entry that a job needs; nil if none does.
+  /// The next entry that a job needs; nil if none of this step's jobs does. Unless it `isQuiet` then, more jobs wait.
   mutating func next(in cluster: ClusterSnapshot, _ queue: inout WaitQueue, random: inout RandomBits) -> LogEntry? {
     while let timer = timers.lowest?.key, timer.time <= cluster.now {
       wake(timer.job, at: nil)
       changed.set(timer.job, true)
     }
 
-    while let key = changed.lowest?.key {
+    for _ in 0..<Duties.jobsPerStep {
+      guard let key = changed.lowest?.key else { break }
       changed.remove(key)
       if let entry = step(of: key, in: cluster, &queue, random: &random) { return entry }
     }

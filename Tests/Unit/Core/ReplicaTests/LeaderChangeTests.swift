@@ -32,6 +32,34 @@ import Testing
     #expect(children(cluster) == 2, "at 01:00 it is its turn")
   }
 
+  /// The server sends its heartbeats only between two steps.
+  @Test(arguments: [false, true]) func aNewLeaderLooksAtManyJobsInManySteps(keepsData: Bool) {
+    let batches = 4
+    var disk = EphemeralDisk()
+    disk.sticky = keepsData
+    disk.sizeMB = 10
+    var cluster = PlayedCluster.even(nodes: 2)
+    for number in 0..<batches * Duties.jobsPerStep {
+      cluster.register(Job.small("web-\(number)", cpu: 20) { $0.taskGroups[0].ephemeralDisk = disk })
+    }
+    cluster.run(for: .minutes(1))
+
+    cluster.duties = Duties(configuration: cluster.configuration, random: RandomBits(seed: 1))
+    cluster.duties.begin(cluster.state, now: cluster.now)
+    var pauses = 0
+    while case .proceed = cluster.duties.next(
+      cluster.state, now: cluster.now, features: cluster.features, stopwatch: { 0 })
+    {
+      pauses += 1
+    }
+    let passes = keepsData ? 2 : 1
+    #expect(pauses == passes * (batches - 1))
+
+    cluster.register(Job.small("later", cpu: 20))
+    #expect(cluster.running("later").count == 1)
+    #expect(cluster.violations.isEmpty, "\(cluster.violations)")
+  }
+
   @Test func aDrainGoesOn() {
     var cluster = PlayedCluster.even(nodes: 2)
     cluster.register(Job.small("web", count: 4))
