@@ -83,16 +83,18 @@ public final class Server: Subsystem {
     } catch {
       throw ServerError(.unavailable, "failed to read the variable encryption keys: \(error)")
     }
+    let links = PeerLinks(name: configuration.name, region: configuration.region, logger: logger.named("peers"))
     let executor: CoreExecutor
+    let repeater: HeartbeatRepeater
     do throws(SystemError) {
       executor = try CoreExecutor()
+      repeater = try HeartbeatRepeater(limits: configuration.raftLimits) { links.send($0) }
     } catch {
       throw ServerError(.unavailable, "failed to start the server: \(error)")
     }
-    let links = PeerLinks(name: configuration.name, region: configuration.region, logger: logger.named("peers"))
     let core = ServerCore(
-      opened, disk: disk, links: links, variableKeys: variableKeys, configuration: configuration, executor: executor,
-      logger: logger.named("raft"), clock: clock, monotonic: monotonic ?? { Clock.bootNanoseconds })
+      opened, disk: disk, links: links, repeater: repeater, variableKeys: variableKeys, configuration: configuration,
+      executor: executor, logger: logger.named("raft"), clock: clock, monotonic: monotonic ?? { Clock.bootNanoseconds })
     links.lost.set { [inbox = core.inbox] in inbox.give(.unreachable($0)) }
     let server = Server(
       ServerBase(configuration: configuration, core: core, links: links, logger: logger, clock: clock))

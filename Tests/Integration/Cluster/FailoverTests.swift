@@ -34,6 +34,26 @@ import Testing
     }
   }
 
+  @Test func aBusyLeaderStaysAndAStuckLeaderIsReplaced() async throws {
+    try await Scratch.with { scratch in
+      let group = try ServerGroup(scratch, 3)
+      try await group.start()
+      let leader = try await group.leader()
+      let follower = try #require(group.others(than: leader).first)
+      try await follower.make(namespace: "before")
+      let term = try await follower.term()
+
+      try await scratch.stallCore(of: leader)
+      // Other threads take the core's short turns until something waits for its own, as a snapshot does.
+      let snapshot = try? await leader.request(.get, "/v1/operator/snapshot?stale", timeout: .seconds(2))
+      #expect(snapshot == nil, "the core still works")
+      #expect(try await follower.term() == term, "\(group.logs)")
+
+      try await until("another server leads", orSay: { group.logs }) { try await follower.term() > term }
+      try await follower.make(namespace: "after")
+    }
+  }
+
   /// - Returns: the time that half of them took at most, in milliseconds.
   @discardableResult
   private static func report(_ what: String, _ times: [Int64]) -> Int64 {

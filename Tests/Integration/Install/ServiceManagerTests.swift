@@ -38,16 +38,6 @@ import Testing
     }
   }
 
-  /// Stops the thread of the server's core, as a debugger does, until its process ends.
-  private static let staller = """
-    import ctypes, glob, os, sys
-    SEIZE, INTERRUPT, ANY_CHILD = 0x4206, 0x4207, 0x40000000
-    names = glob.glob(f"/proc/{sys.argv[1]}/task/*/comm")
-    core = min(int(name.split("/")[4]) for name in names if os.popen("cat " + name).read() == "server-core\\n")
-    for request in SEIZE, INTERRUPT: assert ctypes.CDLL(None).ptrace(request, core, None, None) == 0
-    while os.WIFSTOPPED(os.waitpid(core, ANY_CHILD)[1]): pass
-    """
-
   @Test func aStalledAgentSaysSoStarvesTheWatchdogAndObeysSIGTERM() async throws {
     try await Scratch.with { scratch in
       let socket = "@" + scratch.name
@@ -59,7 +49,7 @@ import Testing
       try await until("the watchdog is fed") { feedings() >= 3 }
       #expect(!agent.logText.contains("stalled"))
 
-      try scratch.launch("/usr/bin/python3", ["-c", Self.staller, "\(try agent.pid)"])
+      try await scratch.stallCore(of: agent)
       try await until("the agent reports its stall", every: .milliseconds(200)) {
         agent.logText.contains("the agent has stalled")
       }

@@ -21,7 +21,7 @@ package struct Duties: Sendable {
   }
 
   /// The most jobs that a duty looks at in one call of `next`. A new leader looks at all, which takes seconds in a large cluster.
-  /// It sends no heartbeat during a call, so its followers would elect another leader, who would begin again.
+  /// Requests wait during a call.
   static let jobsPerStep: Int = 16
 
   var heartbeats: Heartbeats

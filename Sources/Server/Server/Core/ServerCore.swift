@@ -49,6 +49,7 @@ actor ServerCore {
   var replica: Replica
   let disk: ServerDisk
   let links: PeerLinks
+  let repeater: HeartbeatRepeater
   let variableKeys: VariableKeys?
   let logger: Logger
   let configuration: ServerConfiguration
@@ -97,14 +98,15 @@ actor ServerCore {
   private var heardUntil: Timestamp?
 
   init(
-    _ opened: ServerDisk.Opened, disk: ServerDisk, links: PeerLinks, variableKeys: VariableKeys?,
-    configuration: ServerConfiguration, executor: CoreExecutor, logger: Logger,
+    _ opened: ServerDisk.Opened, disk: ServerDisk, links: PeerLinks, repeater: HeartbeatRepeater,
+    variableKeys: VariableKeys?, configuration: ServerConfiguration, executor: CoreExecutor, logger: Logger,
     clock: @escaping @Sendable () -> Timestamp,
     monotonic: @escaping @Sendable () -> Int64
   ) {
     id = opened.id
     self.disk = disk
     self.links = links
+    self.repeater = repeater
     self.variableKeys = variableKeys
     self.configuration = configuration
     self.executor = executor
@@ -150,6 +152,7 @@ actor ServerCore {
     failure = Self.shuttingDown
     roomSearch?.cancel()
     executor.setEndOfTurn(nil)
+    repeater.close()
     // Who called is refused, and not left waiting.
     for call in inbox.close() { call(self) }
     proposeReports()
