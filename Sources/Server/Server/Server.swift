@@ -88,7 +88,8 @@ public final class Server: Subsystem {
     let repeater: HeartbeatRepeater
     do throws(SystemError) {
       executor = try CoreExecutor()
-      repeater = try HeartbeatRepeater(limits: configuration.raftLimits) { links.send($0) }
+      repeater = try HeartbeatRepeater(
+        limits: configuration.raftLimits, logger: logger.named("raft"), send: { links.send($0) })
     } catch {
       throw ServerError(.unavailable, "failed to start the server: \(error)")
     }

@@ -45,11 +45,14 @@ import Testing
 
       try await scratch.stallCore(of: leader)
       // Other threads take the core's short turns until something waits for its own, as a snapshot does.
-      let snapshot = try? await leader.request(.get, "/v1/operator/snapshot?stale", timeout: .seconds(2))
+      let snapshot = try? await leader.request(.get, "/v1/operator/snapshot?stale", timeout: .seconds(1))
       #expect(snapshot == nil, "the core still works")
       #expect(try await follower.term() == term, "\(group.logs)")
 
-      try await until("another server leads", orSay: { group.logs }) { try await follower.term() > term }
+      // A read outlasts the wait and the election.
+      #expect(try await follower.namespaces().contains("before"))
+      #expect(try await follower.term() > term)
+      #expect(leader.logText.contains("the leader has made no progress"))
       try await follower.make(namespace: "after")
     }
   }

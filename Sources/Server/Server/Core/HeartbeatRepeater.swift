@@ -1,5 +1,6 @@
 internal import Linux
 internal import Locks
+internal import Log
 internal import Raft
 
 /// Repeats a leader's last heartbeats while its core is busy with one long step.
@@ -11,7 +12,8 @@ internal import Raft
 /// answer extends no lease and confirms no read.
 final class HeartbeatRepeater: Sendable {
   /// A core that is silent for this many election timeouts may be stuck, and its followers are left to replace it.
-  static let timeoutsOfPatience: Int64 = 20
+  /// That election must end before the requests that wait on the followers time out.
+  private static let timeoutsOfPatience: Int64 = 12
   /// The core's own heartbeats are often a little late.
   private static let intervalsBeforeRepeating: Int64 = 2
 
@@ -31,12 +33,14 @@ final class HeartbeatRepeater: Sendable {
   private let wakeUp: Semaphore = .init()
   private let interval: Int64
   private let electionTimeout: Int64
+  private let logger: Logger
   private let send: @Sendable ([Message]) -> Void
 
   /// Starts a thread, because the cooperative pool is at its busiest just after an election.
-  init(limits: Limits, send: @escaping @Sendable ([Message]) -> Void) throws(SystemError) {
+  init(limits: Limits, logger: Logger, send: @escaping @Sendable ([Message]) -> Void) throws(SystemError) {
     interval = Int64(clamping: limits.heartbeatInterval)
     electionTimeout = Int64(clamping: limits.electionTimeout)
+    self.logger = logger
     self.send = send
     try DetachedThread.start(named: "heartbeats") { [self] in run() }
   }
@@ -59,7 +63,7 @@ final class HeartbeatRepeater: Sendable {
     if wasIdle { wakeUp.signal() }
   }
 
-  /// This server does not lead, and must not keep the others from an election.
+  /// This server leads nobody, and must not keep the others from an election.
   func forget() {
     contents.withLock { $0.heartbeats.removeAll() }
   }
@@ -79,7 +83,10 @@ final class HeartbeatRepeater: Sendable {
 
       let now: Int64 = Clock.monotonicNanoseconds
       let silence: Int64 = now - newest
-      if silence / Self.intervalsBeforeRepeating >= interval, silence / Self.timeoutsOfPatience < electionTimeout {
+      if silence / Self.timeoutsOfPatience >= electionTimeout {
+        forget()
+        logger.warn("the leader has made no progress for seconds: the other servers may elect another")
+      } else if silence / Self.intervalsBeforeRepeating >= interval {
         // The core had stopped writing to the others: they are members no more.
         send(heartbeats.filter { newest - $0.sentAt < electionTimeout }.map(\.message))
       }

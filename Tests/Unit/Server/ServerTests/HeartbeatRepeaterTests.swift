@@ -1,3 +1,4 @@
+import Log
 import Raft
 import TestKit
 import Testing
@@ -12,7 +13,9 @@ import Testing
     var limits = Limits()
     limits.heartbeatInterval = 5_000_000
     limits.electionTimeout = electionTimeout
-    return try HeartbeatRepeater(limits: limits) { [repeated] messages in repeated.withLock { $0 += messages } }
+    return try HeartbeatRepeater(limits: limits, logger: .silent) { [repeated] messages in
+      repeated.withLock { $0 += messages }
+    }
   }
 
   private func message(to follower: UInt64, _ body: Message.Body) -> Message {
@@ -49,17 +52,17 @@ import Testing
     try await untilNothingIsRepeated()
   }
 
-  @Test func neitherAFormerMemberNorAStuckCoreIsCoveredFor() async throws {
-    let repeater = try repeater(electionTimeout: 100_000_000)
+  @Test func aFormerMemberGetsNothingAndAStuckCoreIsGivenUp() async throws {
+    let repeater = try repeater(electionTimeout: 250_000_000)
     defer { repeater.close() }
     repeater.note([append(to: 2, sent: 10), append(to: 3, sent: 10)])
-    try await untilNothingIsRepeated()
+    try await Task.sleep(for: .milliseconds(250))
 
-    try await Task.sleep(for: .milliseconds(100))
     repeater.note([append(to: 2, sent: 11)])
     try await until("the new one is repeated") { repeated.withLock { $0.contains(append(to: 2, sent: 11)) } }
     repeated.withLock { $0 = [] }
-    try await until("and again") { repeated.withLock { !$0.isEmpty } }
+    try await until("and again") { repeated.withLock { $0.count >= 2 } }
     #expect(repeated.withLock { Set($0) } == [append(to: 2, sent: 11)])
+    try await untilNothingIsRepeated()
   }
 }
