@@ -26,6 +26,7 @@ final class HeartbeatRepeater: Sendable {
   private struct Contents {
     /// By follower. Empty unless this server leads others.
     var heartbeats: [ServerID: Heartbeat] = [:]
+    var members: Membership = .init([])
     var isClosed: Bool = false
   }
 
@@ -46,12 +47,13 @@ final class HeartbeatRepeater: Sendable {
   }
 
   /// Learns what a leader's core has just sent.
-  func note(_ messages: [Message]) {
+  func note(_ messages: [Message], members: Membership) {
     if messages.isEmpty { return }
 
     let now: Int64 = Clock.monotonicNanoseconds
     let wasIdle: Bool = contents.withLock { contents in
       let wasIdle: Bool = contents.heartbeats.isEmpty
+      contents.members = members
       for var message in messages {
         guard case .append(var append) = message.body else { continue }
         append.entries = []
@@ -75,7 +77,9 @@ final class HeartbeatRepeater: Sendable {
   }
 
   private func run() {
-    while let heartbeats = contents.withLock({ $0.isClosed ? nil : Array($0.heartbeats.values) }) {
+    while let (heartbeats, members) = contents.withLock({
+      $0.isClosed ? nil : (Array($0.heartbeats.values), $0.members)
+    }) {
       guard let newest = heartbeats.map(\.sentAt).max() else {
         wakeUp.wait()
         continue
@@ -87,8 +91,7 @@ final class HeartbeatRepeater: Sendable {
         forget()
         logger.warn("the leader has made no progress for seconds: the other servers may elect another")
       } else if silence / Self.intervalsBeforeRepeating >= interval {
-        // The core had stopped writing to the others: they are members no more.
-        send(heartbeats.filter { newest - $0.sentAt < electionTimeout }.map(\.message))
+        send(heartbeats.map(\.message).filter { members.member($0.to) != nil })
       }
       _ = wakeUp.wait(until: now + interval)
     }

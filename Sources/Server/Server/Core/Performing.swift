@@ -16,8 +16,8 @@ extension ServerCore {
     let runsInline = isWorthWaiting(for: output.writes) && links.isFollowedUp && disk.canRunInline
     // The other servers have the longer way.
     links.send(output.messages)
-    let hasFollowers: Bool = look { $0.core.role == .leader && $0.core.membership.membership.members.count > 1 }
-    if hasFollowers { repeater.note(output.messages) } else { repeater.forget() }
+    let led: Membership? = look { $0.core.role == .leader ? $0.core.membership.membership : nil }
+    if let led, led.members.count > 1 { repeater.note(output.messages, members: led) } else { repeater.forget() }
     for write in output.writes {
       let (number, epoch, began) = (write.number, epoch, Metrics.now)
       let timer: TimerMetric? = metrics.raft.began(write, at: began)
