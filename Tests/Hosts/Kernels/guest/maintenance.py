@@ -2,6 +2,7 @@
 import os
 
 import agent
+import tour
 from agent import run, task
 from steps import eventually, expect, require, shell
 
@@ -24,7 +25,8 @@ def package_upgrade():
     through_bind, through_overlay = "2 2 only-2 true", "1 1 only-2 sleep"
     # A bind needs idmapped mounts. Where overlays refuse those, only nobody has ids of its own.
     release = tuple(int(part) for part in os.uname().release.split(".")[:2])
-    views = {user: through_bind if release >= since else through_overlay for user, since in (("nobody", (5, 12)), ("root", (5, 19)))}
+    has_bind = {"nobody": release >= (5, 12), "root": tour.maps_layers}
+    views = {user: through_bind if bound else through_overlay for user, bound in has_bind.items()}
 
     install_package(1, "sleep")
     script = f"exec 5<{FOLDER}/held; {FOLDER}/program 1d & while :; do {LOOK}; sleep 3; done"
