@@ -40,7 +40,7 @@ relink() {
   done <"$objects/$1.product/Objects.LinkFileList"
 
   printf '%s\n' "${linked[@]}" >"$out/objects/list"
-  swiftc -sanitize="$sanitizer" -Xlinker --gc-sections -Xlinker --wrap=serai_setrlimit \
+  swiftc -sanitize="$sanitizer" -Xlinker --gc-sections -Xlinker --wrap=serai_setrlimit -Xlinker --wrap=__tsan_external_write \
     -Xlinker --defsym -Xlinker "main=${1//-/_}_main" "@$out/objects/list" -o "$out/$1"
 }
 

@@ -19,3 +19,15 @@ int __real_serai_setrlimit(int resource, uint64_t soft, uint64_t hard);
 int __wrap_serai_setrlimit(int resource, uint64_t soft, uint64_t hard) {
   return resource == RLIMIT_DATA ? 0 : __real_serai_setrlimit(resource, soft, hard);
 }
+
+#define ADDRESS_BITS 48
+
+// Weak, because AddressSanitizer lacks it.
+__attribute__((weak)) void __real___tsan_external_write(void *address, void *caller, void *tag);
+
+// Swift reports every change of an `inout` argument. A value without size, such as SystemRandomNumberGenerator, has whatever
+// a register held as its address, and ThreadSanitizer would crash on one that no process can have.
+void __wrap___tsan_external_write(void *address, void *caller, void *tag) {
+  if ((uintptr_t)address >> ADDRESS_BITS) return;
+  __real___tsan_external_write(address, caller ? caller : __builtin_return_address(0), tag);
+}
