@@ -22,12 +22,16 @@ int __wrap_serai_setrlimit(int resource, uint64_t soft, uint64_t hard) {
 
 #define ADDRESS_BITS 48
 
+// The linker's names for the bounds of the program's constants and code.
+extern char __executable_start[], etext[];
+
 // Weak, because AddressSanitizer lacks it.
 __attribute__((weak)) void __real___tsan_external_write(void *address, void *caller, void *tag);
 
 // Swift reports every change of an `inout` argument. A value without size, such as SystemRandomNumberGenerator, has whatever
-// a register held as its address, and ThreadSanitizer would crash on one that no process can have.
+// a register held as its address, and ThreadSanitizer would crash on one that cannot be written to.
 void __wrap___tsan_external_write(void *address, void *caller, void *tag) {
   if ((uintptr_t)address >> ADDRESS_BITS) return;
+  if ((char *)address >= __executable_start && (char *)address < etext) return;
   __real___tsan_external_write(address, caller ? caller : __builtin_return_address(0), tag);
 }
